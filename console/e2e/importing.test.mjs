@@ -160,5 +160,6 @@ export const lostLetters = async ({ d, browser, as }) => {
   await audit(page, 'import-edits')
   await page.getByRole('button', { name: 'Import 1' }).click()
   await page.getByRole('button', { name: /another/ }).waitFor()
+  await page.getByRole('listitem').getByText('Surname: "Modri?"').waitFor()
   assert.equal((await call('GET users?search=ana@harbour')).users[0].surname, 'Petrović')
 }

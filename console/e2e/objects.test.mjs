@@ -78,7 +78,7 @@ export const deleteGivesNoAccess = () =>
 
     await page.getByRole('button', { name: 'Delete an object' }).click()
     await field.fill('user:eve')
-    await allow.check()
+    await dialog.getByRole('checkbox', { name: 'Also delete the kept bans' }).check()
     await dialog.getByRole('alert', { name: 'This change gives access' }).getByText('eve').first().waitFor()
 
     await field.fill('team:out') // the choice was for eve

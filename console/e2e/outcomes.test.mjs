@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { audit, go, settled } from './harness.mjs'
 import { keyboard } from './keyboard.mjs'
 import { alert, allowGain, flow, mixed, reason } from './outcomesFlow.mjs'
-import { button, shown, submit, tab } from './stores.mjs'
+import { answered, button, shown, submit, tab } from './stores.mjs'
 
 export const aGainIsAllowed = flow(async ({ page, dialog, notices, write, views, reasons, deleteObject }) => {
   await write(...mixed)
@@ -60,12 +60,18 @@ export const aGainIsPreventedByKeyboard = flow(async ({ page, dialog, notices, w
   assert.deepEqual(await reasons(), ['stays banned', 'left', 'came back'])
 })
 
-/** The allowance would also lift the direct ban, so the revocation must proceed without it. */
+/** The server's allowance would also lift the direct ban, so the gain is confirmed without it. */
 export const anIncompleteDeleteIsNoRefusal = flow(
   async ({ page, browser, dialog, notices, write, views, newStore, reasons, deleteObject }) => {
     browser.expect(/400 .*(objects\/delete|delete-matching)/)
     const lines = [...mixed, 'doc:other#viewer@user:*', 'doc:other#banned@user:pat']
     const confirm = async (name) => {
+      await allowGain(dialog).waitFor()
+      await settled(page)
+      assert.ok(await button(dialog, 'Delete').isDisabled(), 'until the gain is confirmed')
+      await dialog.getByRole('checkbox', { name: 'Also delete the kept bans' }).waitFor()
+      await audit(page, name + '-plan')
+      await allowGain(dialog).check()
       await button(dialog, 'Delete').click()
       await shown(alert(dialog, 'The change is incomplete'), /It has changed 1 relationship.*user:pat the permission view on doc:pub/)
       await button(dialog, 'Ban user:pat directly').waitFor()
@@ -92,6 +98,58 @@ export const anIncompleteDeleteIsNoRefusal = flow(
     assert.equal((await reasons(id))[0], 'left')
   },
 )
+
+export const aBanFollowsAnIncompleteDelete = flow(async ({ page, browser, dialog, notices, write, views, deleteObject }) => {
+  browser.expect(/400 .*objects\/delete/)
+  await write(...mixed, 'doc:other#viewer@user:*', 'doc:other#banned@user:pat')
+  await deleteObject('user:pat')
+  await allowGain(dialog).check()
+  await button(dialog, 'Delete').click()
+  await alert(dialog, 'The change is incomplete').waitFor()
+  await button(dialog, 'Ban user:pat directly').click()
+  await dialog.getByRole('combobox', { name: 'Relation' }).fill('banned')
+  await page.getByRole('option', { name: 'banned' }).click()
+  await button(dialog, 'Add').click()
+  await alert(dialog, '2 relationships would be kept').waitFor()
+  assert.ok(!(await views('user:pat', 'doc:pub')))
+  assert.doesNotMatch(await page.locator('body').innerText(), /its loss gives|Ban user:pat directly/)
+  await button(dialog, 'Cancel').click()
+  await shown(notices, '1 relationship of user:pat deleted. A direct ban was added afterward.')
+  await button(notices, 'Undo').click()
+  await shown(dialog, '1 relationship will be restored.')
+})
+
+/** The allowance, if it stayed, would delete the new ban. */
+export const aBanInAStoreEndsTheAllowance = flow(async ({ page, dialog, newStore }) => {
+  await go(page, `/workbench/stores/${await newStore(...mixed)}?tab=tuples&user=user:pat`)
+  await button(page, 'Delete matching').click()
+  await allowGain(dialog).check()
+  await button(dialog, 'Ban user:pat directly').click()
+  const relation = dialog.getByLabel('Relation', { exact: true }).first()
+  await relation.and(page.locator(':focus')).waitFor()
+  assert.equal(await relation.getAttribute('placeholder'), '')
+  await submit(dialog, { Relation: 'banned' })
+  await alert(dialog, '1 relationship would be kept').waitFor()
+})
+
+export const anAddressIsAnId = flow(async ({ page, dialog, views, newStore }) => {
+  await go(page, '/workbench/relationships', 'Relationships')
+  await button(page, 'Import').click()
+  await dialog.getByRole('textbox', { name: 'Or paste them' }).fill('doc:b#viewer@user:al@example.com\ndoc:b#banned@user:bo // left')
+  await shown(dialog, '“bo // left” is not a valid id')
+  await button(dialog, 'Import 1').click()
+  await reason(dialog).waitFor({ state: 'detached' })
+  assert.ok(await views('user:=_al=40example=2ecom', 'doc:b'))
+  await go(page, '/workbench/check?resource=doc:b&permission=view&subject=user:al@example.com', 'Check')
+  await answered(page, 'yes')
+
+  await newStore('doc:a#viewer@user:al@example.com')
+  await go(page, '/workbench/access?subject=user:al@example.com', 'Access review')
+  await page.getByRole('row', { name: /doc:b/ }).waitFor()
+  await shown(page, /also has tuples in these OpenFGA stores:.*docs/)
+  await settled(page)
+  await audit(page, 'review-stores')
+})
 
 export const aRefusalNamesEverybody = flow(async ({ page, browser, dialog, write, views, deleteObject }) => {
   browser.expect(/400 .*plan-write/)

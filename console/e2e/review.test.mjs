@@ -67,12 +67,15 @@ export const listAndExport = () =>
       ],
     )
 
-    await server.api('/v1/relationships/write', { updates: [update('editor', 'cy')] })
+    await server.api('/v1/relationships/write', { updates: [update('editor', '=_cy=3b=ef=bc=9d1')] })
     await page.getByRole('button', { name: 'List access' }).click()
     await counted(page, '4 rows')
-    await go(page, `/workbench/access?subject=user:cy&at=${revision}`)
+    const guarded = page.waitForEvent('download')
+    await page.getByRole('button', { name: 'Export CSV' }).click()
+    assert.match(readFileSync(await (await guarded).path(), 'utf8'), /,user:cy;'＝1,/)
+    await go(page, `/workbench/access?subject=user:=_cy=3b=ef=bc=9d1&at=${revision}`)
     await counted(page, '1 row')
-    await page.getByRole('row').nth(1).getByRole('button').click()
+    await page.getByRole('row').nth(1).getByRole('button', { name: 'Actions' }).click()
     await page.getByRole('menuitem', { name: 'Why' }).click()
     await page.getByRole('heading', { level: 1, name: 'Check' }).waitFor()
   })

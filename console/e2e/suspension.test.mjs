@@ -28,6 +28,24 @@ export const suspension = () => scenario(['--max-import-relationships', '2'], as
   await go(page, '/workbench/relationships', 'Relationships')
   await banner.waitFor()
 
+  const refusal = 'the schema replaces parts; name them with --part PATTERN'
+  await page.route('**/schema/review', (route) => route.fulfill({ json: { blocked: true, refusal, renameRefusals: [refusal], notes: [refusal] } }))
+  await go(page, '/workbench/schema', 'Schema')
+  await page.locator('.cm-content').click()
+  await page.keyboard.press('Control+End')
+  await page.keyboard.insertText('\ndefinition moon {}')
+  await page.getByRole('button', { name: 'Review changes Blocked' }).click()
+  await page.getByText('The schema replaces parts.').nth(2).waitFor()
+  await audit(page, 'suspension-schema')
+
   await server.api('/pemba/v1/suspensions/end', {})
   await banner.waitFor({ state: 'detached', timeout: 30_000 })
+
+  const remedy = 'wait for it, or run it again with the same input and --suspend if it has stopped'
+  await page.route('**/suspensions/list', (route) => route.fulfill({ json: { suspensions: [{ description: 'a store is suspended', remedy }] } }))
+  await go(page, '/workbench/check', 'Check')
+  await banner.getByText('A store is suspended. Wait for it.').waitFor()
+  await audit(page, 'suspension-store')
+  await banner.getByText('Details').click()
+  await banner.getByText('--suspend').waitFor()
 })

@@ -21,7 +21,7 @@ const maxRows = 200_000
 export type AccessQuery = { subject?: string; resource?: string; permission?: string; at?: string; context?: string; relations?: true }
 
 /** AccessList has the rows so far. Only a list that has ended has a summary, which says whether it is complete. */
-export type AccessList = { rows: AccessRow[]; pairs: AccessPair[]; summary?: AccessSummaryJson }
+export type AccessList = { rows: AccessRow[]; pairs: AccessPair[]; summary?: AccessSummaryJson; unlistedStores: string }
 
 function accessOf(d: AccessDifferenceJson): AccessRow['access'] {
   if (d.before === 'PERMISSIONSHIP_HAS_PERMISSION') return 'allowed'
@@ -51,11 +51,16 @@ async function listAccess(query: AccessQuery, signal: AbortSignal, onProgress: (
   }
   let rows: AccessRow[] = []
   const pairs = new Map<string, AccessPair>()
-  const list = (summary?: AccessSummaryJson): AccessList => ({ rows, pairs: [...pairs.values()], summary })
+  let unlistedStores = '' // those that name the subject; only the first response has them
+  const onHeaders = (h: Headers) => {
+    unlistedStores ||= decodeURIComponent(h.get('Pemba-Remaining-Stores') ?? '')
+  }
+  const list = (summary?: AccessSummaryJson): AccessList => ({ rows, pairs: [...pairs.values()], summary, unlistedStores })
   let cursor = ''
   for (;;) {
     let summary: AccessSummaryJson = { limit: t.truncated }
-    for await (const m of stream<CompareAccessResponseJson>('POST', '/pemba/v1/access/compare', { ...request, cursor }, { signal })) {
+    const messages = stream<CompareAccessResponseJson>('POST', '/pemba/v1/access/compare', { ...request, cursor }, { signal, onHeaders })
+    for await (const m of messages) {
       const received = (m.differences ?? []).map(rowOf)
       const kept = received.slice(0, maxRows - rows.length)
       rows = rows.concat(kept)
@@ -88,6 +93,7 @@ export function useAccessList(query: AccessQuery, round: number) {
     rows: q.data?.rows ?? [],
     pairs: q.data?.pairs ?? noPairs,
     summary: q.data?.summary,
+    unlistedStores: q.data?.unlistedStores,
     time: q.dataUpdatedAt,
     running: q.fetchStatus !== 'idle',
     error: q.error instanceof CancelledError ? null : q.error,

@@ -120,8 +120,9 @@ type Line<T> = { result?: T; error?: Status }
  * stream yields the messages of a streaming call: one {"result": …} or
  * {"error": …} a line. Leaving the loop, or the signal, ends the call.
  */
-export async function* stream<T>(method: 'GET' | 'POST', path: string, body: unknown, o: Options = {}): AsyncGenerator<T> {
+export async function* stream<T>(method: 'GET' | 'POST', path: string, body: unknown, o: Options & { onHeaders?: (h: Headers) => void } = {}): AsyncGenerator<T> {
   const answer = await request(method, path, body, o) // the one stream that writes, Undo, is bound by its digest instead of a key
+  o.onHeaders?.(answer.headers)
   const id = answer.headers.get('X-Request-Id') ?? ''
   if (!answer.body) return
   const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader()

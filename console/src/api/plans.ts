@@ -13,8 +13,13 @@ import { useForget } from './relationships'
 const doubleClickMillis = 500
 const typingMillis = 300
 
-/** Each allowance lifts one of the server's protections. Dialogs offer them in this order. */
-export const allowances = { remaining: 'Pemba-Allow-Remaining', suspend: 'Pemba-Suspend', gain: 'Pemba-Allow-Gain' } as const
+/** Each allowance lifts one of the server's protections. Dialogs offer them in this order. bans is gain for a plan that keeps bans. */
+export const allowances = {
+  remaining: 'Pemba-Allow-Remaining',
+  suspend: 'Pemba-Suspend',
+  gain: 'Pemba-Allow-Gain',
+  bans: 'Pemba-Allow-Gain',
+} as const
 export type Allowance = keyof typeof allowances
 
 /** Planned is a plan with the comparison that shows its effect. The server refuses one that needsGain without that allowance. */

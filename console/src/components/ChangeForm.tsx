@@ -4,6 +4,7 @@ import { isApiError, isDeclined, isIncomplete } from '../api/errors'
 import { causeOf } from '../api/messages'
 import { allowances, keptBansOf, mayLift, type Allowance, type PlannedChange } from '../api/plans'
 import { texts } from '../lib/texts'
+import { useFollowing } from '../lib/useFollowing'
 import { Comparison } from './Comparison'
 import { Gains, useGains, type Gainer } from './Comparison/Gains'
 import { DialogButtons } from './DialogButtons'
@@ -62,11 +63,17 @@ export function ChangeForm(p: Props) {
   // A revocation waits for no comparison. Stop ends the wait for any other change.
   const reviewed = !!planned && !(running && (mayLift(plan) || (!p.typed && Number(plan.added ?? 0) > 0)))
   const warns = mayLift(plan) && gains?.length !== 0
-  // The allowance would also delete the bans that a plan keeps, so a revocation must not depend on it.
-  const needsGain = planned?.needsGain ?? (!!p.onBan && mayLift(plan) && !!gains?.length && keptBansOf(plan) === 0)
-  const ready = reviewed && !p.disabled && (!needsGain || allowed.includes('gain'))
-  const offers = (a: Allowance) =>
-    allowed.includes(a) || remedies[causeOf(error)] === a || (a === 'gain' && (needsGain || keptBansOf(plan) > 0))
+  const needsGain = planned?.needsGain ?? (!!p.onBan && mayLift(plan) && !!gains?.length)
+  // The allowance would also delete the bans that a plan keeps, so the gain of such a plan is only confirmed here.
+  const keepsBans = keptBansOf(plan) > 0
+  const [accepted, setAccepted] = useFollowing(JSON.stringify([change.id, plan.digest, keptBansOf(plan)]), false)
+  const ready = reviewed && !p.disabled && (!needsGain || accepted || allowed.includes('gain') || allowed.includes('bans'))
+  const offers = (a: Allowance) => {
+    if (allowed.includes(a)) return true
+    if (a === 'bans') return keepsBans
+    if (a === 'gain' && (keepsBans || allowed.includes('bans'))) return false
+    return remedies[causeOf(error)] === a || (a === 'gain' && needsGain)
+  }
   const offered = (Object.keys(allowances) as Allowance[]).filter(offers)
   const { subject, resource = '' } = causeOf(error) === 'lifted_ban' && isApiError(error) ? error.metadata : {}
   const gainer = p.onBan && (subject ? { subject, resource } : example)
@@ -140,6 +147,15 @@ export function ChangeForm(p: Props) {
         <Button variant="default" w="fit-content" maw="100%" disabled={writing} onClick={() => p.onBan?.(gainer)}>
           {t.ban(shown(gainer.subject))}
         </Button>
+      )}
+      {needsGain && keepsBans && (
+        <Checkbox
+          label={t.allow.gain.label}
+          description={t.keepsBans}
+          checked={accepted}
+          disabled={writing}
+          onChange={(e) => setAccepted(e.target.checked)}
+        />
       )}
       {offered.map((a) => (
         <Checkbox

@@ -6,6 +6,7 @@ import { sentence } from '../lib/sentence'
 import { texts } from '../lib/texts'
 import { Coded } from './Coded'
 import { Empty, NotAllowed } from './Empty'
+import { Details } from './Reworded'
 import { useDecoder } from './useDecoder'
 
 /** Failure shows an error inline, with a way to try again. Details have the server's own words, and what, which names the action. */
@@ -20,7 +21,7 @@ export function Failure({ error, what, retry }: { error: unknown; what: string; 
   return (
     <Alert color={color} role="alert" title={title} variant="light" className="app-no-shrink">
       <Text size="sm" style={{ whiteSpace: 'pre-wrap', overflowWrap: 'anywhere' }}>{t.errors.written(writtenBefore(error))}<Coded>{decode(text)}</Coded></Text>
-      {text !== sentence(raw) && <details><summary>{t.details}</summary><Code block style={{ whiteSpace: 'pre-wrap' }}>{what}: {raw}</Code></details>}
+      {text !== sentence(raw) && <Details>{`${what}: ${raw}`}</Details>}
       {(retry || requestId) && (
         <Group mt="xs" gap="md">
           {retry && <Button size="xs" variant="default" onClick={() => void retry()}>{t.tryAgain}</Button>}

@@ -18,8 +18,8 @@ function hand(name: string, blob: Blob): void {
 /** csv writes rows so that no spreadsheet takes a cell for a formula. */
 export function csv(rows: string[][]): string {
   const cell = (text: string) => {
-    // Some dialects of CSV also begin a cell after a semicolon, a tab or a line break.
-    const safe = text.replace(/^(?=[\t\r])|(?<=^|[;\t\r\n])(?=[ "]*[=+\-@])/g, "'")
+    // The rule of Guard in internal/format/table, so that Pemba's imports restore every text.
+    const safe = text.replace(/(?<=^|[;\r\n])(?='*["\t]*[-=+@＝＋－＠])/g, "'")
     return /[",\n\r]/.test(safe) ? '"' + safe.replaceAll('"', '""') + '"' : safe
   }
   return rows.map((r) => r.map(cell).join(',')).join('\r\n') + '\r\n'

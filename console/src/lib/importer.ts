@@ -1,3 +1,4 @@
+import { encodeObject } from './ids'
 import { parseRelationship } from './relationship'
 import type { RelationshipJson } from '../api/gen/authzed/api/v1/core_pb'
 import type { ImportUpdatesResponseJson, RefusedItemJson } from '../api/gen/pemba/v1/transaction_service_pb'
@@ -5,7 +6,10 @@ import type { ImportUpdatesResponseJson, RefusedItemJson } from '../api/gen/pemb
 export type Line = { number: number; text: string; relationship: RelationshipJson }
 export type Fault = { item: string; reason: string }
 
-/** readLines reads one relationship a line, as `pemba relationship import` does. */
+/** readObject encodes an id as every field does, unless the line may go on with a comment or another column. */
+const readObject = (text: string): string => (/[\s,;"]/.test(text) ? text : encodeObject(text))
+
+/** readLines reads one relationship a line. */
 export function readLines(text: string): { lines: Line[]; faults: Fault[] } {
   const lines: Line[] = []
   const faults: Fault[] = []
@@ -13,7 +17,7 @@ export function readLines(text: string): { lines: Line[]; faults: Fault[] } {
     const line = raw.trim()
     if (line === '' || line.startsWith('//') || line.startsWith('#')) return
     try {
-      lines.push({ number: i + 1, text: line, relationship: parseRelationship(line) })
+      lines.push({ number: i + 1, text: line, relationship: parseRelationship(line, readObject) })
     } catch (e) {
       faults.push({ item: `${i + 1}: ${line}`, reason: e instanceof Error ? e.message : String(e) })
     }

@@ -1,3 +1,5 @@
+import { encodeObject } from './ids'
+
 /** Search is what stands in an address after the "?", before it is understood. */
 export type Search = Record<string, unknown>
 
@@ -8,6 +10,9 @@ export function text(s: Search, name: string): string | undefined {
   if (typeof v === 'object' && v !== null) return JSON.stringify(v)
   return typeof v === 'number' || typeof v === 'boolean' ? String(v) : undefined
 }
+
+/** object reads a type or an object of the main schema, as a field does. */
+export const object = (s: Search, name: string): string | undefined => encodeObject(text(s, name) ?? '') || undefined
 
 /** flag reads a value that is there or not. */
 export const flag = (s: Search, name: string): true | undefined => (s[name] === true || s[name] === 'true' || s[name] === 1 || s[name] === '' ? true : undefined)

@@ -2,13 +2,13 @@ import { createRoute, lazyRouteComponent, type AsyncRouteComponent } from '@tans
 import { atLeast, useMe } from '../api/me'
 import { NotAllowed } from '../components/Empty'
 import { Page } from '../components/Page'
-import { flag, oneOf, optional, text, type Search } from '../lib/search'
+import { flag, object, oneOf, optional, text, type Search } from '../lib/search'
 import { texts } from '../lib/texts'
 import { shell } from './frame'
 
 const lookup = (s: Search) => optional({
-  resource: text(s, 'resource'), permission: text(s, 'permission'), subject: text(s, 'subject'),
-  context: text(s, 'context'), at: text(s, 'at'), vs: text(s, 'vs'), vsAt: text(s, 'vsAt'),
+  resource: object(s, 'resource'), permission: text(s, 'permission'), subject: object(s, 'subject'),
+  context: text(s, 'context'), at: text(s, 'at'), vs: object(s, 'vs'), vsAt: text(s, 'vsAt'),
 })
 const filteredLookup = (s: Search) => ({ ...lookup(s), ...optional({ where: text(s, 'where') }) })
 
@@ -34,7 +34,7 @@ export const workbenchRoutes = [
     getParentRoute: () => shell,
     path: 'workbench/check',
     validateSearch: (s: Search) => optional({
-      resource: text(s, 'resource'), permission: text(s, 'permission'), subject: text(s, 'subject'),
+      resource: object(s, 'resource'), permission: text(s, 'permission'), subject: object(s, 'subject'),
       context: text(s, 'context'), contextual: text(s, 'contextual'), at: text(s, 'at'), view: oneOf(s, 'view', ['tree', 'graph', 'raw']),
     }),
     component: forReaders(t.pages.check, lazyRouteComponent(() => import('../pages/Check'), 'Check')),
@@ -57,7 +57,7 @@ export const workbenchRoutes = [
     getParentRoute: () => shell,
     path: 'workbench/access',
     validateSearch: (s: Search) => optional({
-      subject: text(s, 'subject'), resource: text(s, 'resource'), permission: text(s, 'permission'),
+      subject: object(s, 'subject'), resource: object(s, 'resource'), permission: text(s, 'permission'),
       at: text(s, 'at'), context: text(s, 'context'), relations: flag(s, 'relations'),
     }),
     component: forReaders(t.pages.access, lazyRouteComponent(() => import('../pages/AccessReview'), 'AccessReview')),

@@ -3,6 +3,7 @@ import { useLocation } from '@tanstack/react-router'
 import { useMe } from '../api/me'
 import { useSuspensions } from '../api/suspensions'
 import { Coded } from '../components/Coded'
+import { Reworded } from '../components/Reworded'
 import { texts } from '../lib/texts'
 
 const t = texts.common
@@ -21,7 +22,7 @@ export function SuspensionBanner() {
     <Alert color="red" role="status" title={t.suspended} variant="light" className="app-banner">
       <Stack gap="xs">
         {all.slice(0, most).map((s) => (
-          <Text key={s.description} size="sm" style={{ overflowWrap: 'anywhere' }}><Coded>{`${sentence(s.description)} ${sentence(s.remedy)}`}</Coded></Text>
+          <Reworded key={s.description}>{`${sentence(s.description)} ${sentence(s.remedy)}`}</Reworded>
         ))}
         {further > 0 && <Text size="sm"><Coded>{t.furtherSuspended(further)}</Coded></Text>}
       </Stack>

@@ -20,6 +20,7 @@ export const accessReview = {
   truncated: 'the response ended without a summary',
   tooLong: (n: number) => `the console lists at most ${plural(n, 'permission')}; narrow the list, or run \`pemba access list\``,
   unanswered: (n: number) => `Access is unknown in ${plural(n, 'row')}, marked “error”.`,
+  unlistedStores: (stores: string) => `Not listed: the subject also has tuples in these OpenFGA stores: ${stores}.`,
   scoped: 'Resources and subjects outside the types of your key are not listed.',
   export: 'Export CSV',
   access: 'Access',

@@ -19,12 +19,15 @@ export const plan = {
   uncertain: (action: string) => `The change may have been written. Select ${action} again to find out; nothing is written twice.`,
   allow: {
     gain: { label: 'Allow this delete to give access', description: 'No ban is kept then. You see the new plan before you confirm.' },
+    bans: { label: 'Also delete the kept bans', description: 'That gives access. You see the new plan before you confirm.' },
     remaining: { label: 'Accept what remains', description: 'The delete then counts as complete. It deletes nothing more.' },
     suspend: { label: 'Suspend checks meanwhile', description: 'Checks of the affected permissions fail until the change is complete.' },
   },
+  keepsBans: 'The kept bans stay.',
   ban: (subject: string) => `Ban ${subject} directly`,
   banTitle: 'Ban directly',
   banHint: 'Choose the relation that bans. The delete is then planned again.',
+  bannedSince: 'A direct ban was added afterward.',
   openStores: 'Open Stores',
   keptBans: {
     planned: (n: string) => `${relationships(n)} would be kept`,

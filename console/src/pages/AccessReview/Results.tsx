@@ -10,6 +10,7 @@ import { CsvButton } from '../../components/CsvButton'
 import { DataTable } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
 import { Failure } from '../../components/Failure'
+import { TextLink } from '../../components/links'
 import { sortPairs, type AccessPair, type AccessRow } from '../../lib/accessPairs'
 import { texts } from '../../lib/texts'
 import { columns, isEveryone, toCells } from './columns'
@@ -30,7 +31,7 @@ function useSorted(pairs: AccessPair[], running: boolean): AccessPair[] {
 /** Results exports only a list that has reached its end, because a file would not show that rows are missing. */
 export function Results({ query, round, onRepeat }: { query: AccessQuery; round: number; onRepeat: () => void }) {
   const navigate = useNavigate()
-  const { rows, pairs, summary, time, running, error, stop } = useAccessList(query, round)
+  const { rows, pairs, summary, unlistedStores, time, running, error, stop } = useAccessList(query, round)
   const sorted = useSorted(pairs, running)
   if (error) return <Failure error={error} what={texts.workbench.pages.access} retry={onRepeat} />
   const complete = !!summary?.complete
@@ -61,6 +62,14 @@ export function Results({ query, round, onRepeat }: { query: AccessQuery; round:
       {!running && (!complete || unanswered > 0) && (
         <Alert color="yellow" variant="light" role="alert" title={t.incomplete} flex="none">
           {complete ? t.unanswered(unanswered) : <Coded>{summary?.limit ? withoutOptions(summary.limit) : t.stopped}</Coded>}
+        </Alert>
+      )}
+      {unlistedStores && (
+        <Alert color="yellow" variant="light" className="app-wrap" flex="none">
+          {t.unlistedStores(unlistedStores)}{' '}
+          <TextLink to="/workbench/stores" c="inherit" inherit>
+            {texts.plan.openStores}
+          </TextLink>
         </Alert>
       )}
       {summary?.coverage?.scoped && <Text size="sm">{t.scoped}</Text>}

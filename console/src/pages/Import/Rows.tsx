@@ -18,7 +18,7 @@ const kindOf = (r: ImportRowJson): Kind => kinds[r.result ?? ''] ?? 'failed'
 const label = (column: string): string => (t.targets as Record<string, string>)[column] ?? column
 
 /** problem is the error of a row, with its column as the page names it. */
-function problem({ error = '', column = '' }: ImportRowJson): string {
+export function problem({ error = '', column = '' }: ImportRowJson): string {
   const text = withoutField(error, column)
   return text !== error && column in t.targets ? `${label(column)}: ${text}` : sentence(text)
 }

@@ -24,7 +24,7 @@ import type { UserFile } from './file'
 import { Links } from './Links'
 import { MapColumns, type Choice } from './MapColumns'
 import { remember, remembered } from './remember'
-import { Rows } from './Rows'
+import { problem, Rows } from './Rows'
 import { accountChanges, atOnce, sendAll, tally, unsent, worth, wrong, type Options, type State } from './run'
 
 const t = texts.company.import
@@ -169,7 +169,7 @@ function Judged({ answer, current, onHeir, onBack, onRun }: JudgedProps) {
 function Running({ state, judged, onStop, onSaved, error }: { state: State; judged: readonly ImportRowJson[]; onStop: () => void; onSaved: () => void; error: unknown }) {
   const sent = new Set(state.rows.map((r) => r.line))
   const rows = [...judged.filter((r) => !sent.has(r.line)), ...state.rows].sort((a, b) => (a.line ?? 0) - (b.line ?? 0))
-  const failed = wrong(rows).map((r) => ({ item: [r.line, r.email].join('\t'), reason: r.error ?? '' }))
+  const failed = wrong(rows).map((r) => ({ item: [r.line, r.email].join('\t'), reason: problem(r) }))
   const n = tally(state.rows)
   const over = state.finished || error !== null
   return (

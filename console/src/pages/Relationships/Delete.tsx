@@ -1,5 +1,6 @@
 import { useState, type ReactNode } from 'react'
 import { Text } from '@mantine/core'
+import { causeOf } from '../../api/messages'
 import { deleteObject, useWrite, type Outcome, type Write } from '../../api/writes'
 import { ChangeForm } from '../../components/ChangeForm'
 import type { Gainer } from '../../components/Comparison/Gains'
@@ -14,7 +15,7 @@ const t = texts.relationships
 
 export type DeleteProps = {
   /** adding renders the dialog with which the user can ban somebody who would gain. */
-  adding?: (gainer: Gainer, onClose: () => void) => ReactNode
+  adding?: (gainer: Gainer, onOutcome: (o: Outcome) => void, onClose: () => void) => ReactNode
   onOutcome: (o: Outcome) => void
   onClose: () => void
 }
@@ -22,9 +23,20 @@ type Props = DeleteProps & { write: Write | undefined; examples?: number; stoppa
 
 /** Delete is the form of every delete, in the main schema and in a store. */
 export function Delete({ write, examples, adding, onOutcome, ...form }: Props) {
-  const change = useWrite(write, onOutcome)
+  const [deleted, setDeleted] = useFollowing<Outcome | undefined>(JSON.stringify([write?.proposal]), undefined)
+  const change = useWrite(write, (o) => {
+    setDeleted(o)
+    onOutcome(o)
+  })
   const [gainer, setGainer] = useState<Gainer>()
   const namesNoRelation = write?.proposal.write.deletes?.every((f) => !f.optionalRelation)
+  const onBanned = (ban: Outcome) => {
+    change.setAllowed([]) // which also drops the error; an allowed gain would delete the new ban
+    if (!deleted?.revision) return onOutcome(ban)
+    // The result of an incomplete delete stays, with its Undo.
+    const error = causeOf(deleted.error) === 'lifted_ban' ? undefined : deleted.error
+    onOutcome({ ...deleted, text: `${deleted.text} ${texts.plan.bannedSince}`, error })
+  }
   const replan = () => {
     setGainer(undefined)
     change.replan()
@@ -33,7 +45,7 @@ export function Delete({ write, examples, adding, onOutcome, ...form }: Props) {
   return (
     <>
       <ChangeForm danger change={change} action={t.delete} summary={summary} onBan={namesNoRelation ? setGainer : undefined} {...form} />
-      {gainer && adding?.(gainer, replan)}
+      {gainer && adding?.(gainer, onBanned, replan)}
     </>
   )
 }

@@ -30,7 +30,7 @@ const initialOf = (f: Filter) => ({
 
 export function Dialogs({ open, filter, onClose, onOutcome }: { open: Open | undefined; filter: Filter; onClose: () => void; onOutcome: (o: Outcome) => void }) {
   if (!open) return null
-  const deleting: DeleteProps = { onOutcome, onClose, adding: (gainer, close) => <EditForm initial={gainer} banning onOutcome={onOutcome} onClose={close} /> }
+  const deleting: DeleteProps = { onOutcome, onClose, adding: (gainer, onBanned, close) => <EditForm initial={gainer} banning onOutcome={onBanned} onClose={close} /> }
   switch (open.kind) {
     case 'edit':
       return <EditForm initial={initialOf(filter)} relationship={open.relationship} onOutcome={onOutcome} onClose={onClose} />

@@ -4,8 +4,8 @@ import { parts, useReview } from '../../api/schemaTools'
 import { Comparison } from '../../components/Comparison'
 import { Failure } from '../../components/Failure'
 import { Loading } from '../../components/Loading'
+import { Reworded } from '../../components/Reworded'
 import { list } from '../../lib/format'
-import { sentence } from '../../lib/sentence'
 import { texts } from '../../lib/texts'
 import { Changes } from './Changes'
 import { moveOf, Renames } from './Renames'
@@ -35,10 +35,10 @@ export function Reviewed({ review: r, proposal }: { review: ReviewSchemaResponse
   const assertions = r.assertions ?? []
   return (
     <Stack gap="xs" p="xs">
-      {r.blocked && <Alert color="red" py={8} variant="light" title={t.blocked}>{r.refusal && sentence(r.refusal)}</Alert>}
-      {r.renameRefusals?.map((why) => <Alert key={why} color="red" py={8} variant="light" title={texts.comparison.renames.refused}>{sentence(why)}</Alert>)}
+      {r.blocked && <Alert color="red" py={8} variant="light" title={t.blocked}>{r.refusal && <Reworded>{r.refusal}</Reworded>}</Alert>}
+      {r.renameRefusals?.map((why) => <Alert key={why} color="red" py={8} variant="light" title={texts.comparison.renames.refused}><Reworded>{why}</Reworded></Alert>)}
       {r.renames?.map((m) => <Text key={m.rename} size="sm">{texts.comparison.renames.moves(m.rename ?? '', m.relationships ?? '0')}</Text>)}
-      {!!r.notes?.length && <Alert color="yellow" py={8} variant="light">{r.notes.map((note, i) => <Text key={i} size="sm">{sentence(note)}</Text>)}</Alert>}
+      {!!r.notes?.length && <Alert color="yellow" py={8} variant="light">{r.notes.map((note, i) => <Reworded key={i}>{note}</Reworded>)}</Alert>}
       {!r.blocked && !proposal.first && changes.length + proposal.renames.length > 0 && (
         <Comparison schemaVersion={r.writtenAt?.token} request={{ schema: { text: proposal.text, parts, renames: proposal.renames.map(moveOf) } }} />
       )}

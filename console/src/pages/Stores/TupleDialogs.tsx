@@ -40,8 +40,8 @@ export function AddTuple({ scope, initial, banning, onOutcome, onClose }: Props 
       <ChangeForm typed change={add} action={texts.common.add} dirty={keyText(keyOf(fields)) !== keyText(initial) || condition !== ''}
         failure={exists ? <Failure error={t.exists} what={t.add} /> : undefined} onSubmit={() => setTried(true)} onClose={onClose}>
         {banning && <Text size="sm">{texts.plan.banHint}</Text>}
-        <PartInput part="user" scope={scope} draft={draft} openOnFocus={false} data-autofocus />
-        <PartInput part="relation" scope={scope} draft={draft} direct />
+        <PartInput part="user" scope={scope} draft={draft} openOnFocus={false} data-autofocus={!banning || undefined} />
+        <PartInput part="relation" scope={scope} draft={draft} direct {...(banning ? { placeholder: '', 'data-autofocus': true } : {})} />
         <PartInput part="object" scope={scope} draft={draft} />
         <NameInput label={t.condition} placeholder={t.noCondition} data={conditionsFor(model, given)} value={typedCondition} onChange={setCondition} />
         {condition && <LinesInput field="context" draft={draft} label={texts.stores.ask.context} description={t.contextHint} />}
@@ -55,7 +55,7 @@ export function DeleteTuples({ scope, filter, onOutcome, onClose }: Props & { fi
   return (
     <Dialog opened onClose={onClose} title={t.deleteTitle} size="lg">
       <Delete write={deleteMatching(relationshipFilterOf(filter), scope.storeId)} stoppable onOutcome={onOutcome} onClose={onClose}
-        adding={({ subject, resource }, close) => <AddTuple banning scope={scope} initial={{ user: subject, relation: '', object: resource }} onOutcome={onOutcome} onClose={close} />}>
+        adding={({ subject, resource }, onBanned, close) => <AddTuple banning scope={scope} initial={{ user: subject, relation: '', object: resource }} onOutcome={onBanned} onClose={close} />}>
         <div>{keyParts.map((part) => <Text key={part} size="sm">{texts.stores.fields[part]}: {filter[part] ? <span className="app-mono">{filter[part].replace(/:$/, ':…')}</span> : t.any}</Text>)}</div>
       </Delete>
     </Dialog>
