@@ -116,10 +116,10 @@ export const deactivated = async ({ d, browser, as }) => {
   const call = await caller(d, d.admin)
   const { id } = (await call('GET users?search=' + d.editor.email)).users[0]
   const page = await as(d.editor)
-  await page.getByRole('main').getByRole('link', { name: 'Motor claims' }).first().waitFor()
+  const link = await page.getByRole('main').getByRole('link', { name: 'Motor claims' }).first().elementHandle()
   await call(`POST users/${id}/deactivate`, {})
-  // The page may hear of it first: then the dialog lies over the link.
-  await page.getByRole('main').getByRole('link', { name: 'Motor claims' }).first().dispatchEvent('click')
+  // The page may hear of it first: then it conceals the link, which no locator would find.
+  await link.evaluate((a) => a.click())
   await page.getByRole('dialog', { name: 'Your session has ended' }).waitFor()
 
   const out = await browser.window()
