@@ -16,6 +16,7 @@ var nonEmptyFlags = []string{
 	"exclude-subject", "include-subject", "source setup --delete", "source setup --release",
 	"filter", "object", "relation", "subject-filter", "type", "where", "openfga --user", "relationship --actor",
 	"relationship --confirm", "openfga tuple --confirm", "relationship import --replace", "cascade", "owns", "within", "change-id", "everywhere",
+	"repeat-revocations --except", "repeat-revocations --repeat",
 	// They keep the access of others out of a review.
 	"access list --resource", "access list --subject",
 	// They limit a grant or a key, or require authentication.
@@ -27,7 +28,7 @@ var nonEmptyFlags = []string{
 	"at", "from", "history", "revision", "since", "to", "until",
 	// They select a target.
 	"context", "data-dir", "end", "endpoint", "model-id", "prefix", "relationships", "schema", "store", "successor",
-	"if-version", "part", "group create --service", "settings --id", "source --url", "sync --url",
+	"if-version", "part", "group create --service", "settings --id", "source --url", "sync --url", "watch --append",
 }
 
 // emptyArgs are the only positional arguments that may be empty, as usage lines name them.
