@@ -16,7 +16,7 @@ var nonEmptyFlags = []string{
 	"exclude-subject", "include-subject", "source setup --delete", "source setup --release",
 	"filter", "object", "relation", "subject-filter", "type", "where", "openfga --user", "relationship --actor",
 	"relationship --confirm", "openfga tuple --confirm", "relationship import --replace", "cascade", "owns", "within", "change-id", "everywhere",
-	"repeat-revocations --except", "repeat-revocations --repeat",
+	"backup repeat-revocations --except", "backup repeat-revocations --repeat",
 	// They keep the access of others out of a review.
 	"access list --resource", "access list --subject",
 	// They limit a grant or a key, or require authentication.
