@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
+	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -198,9 +199,7 @@ func TestWholeAndForceSelectAnUnlabeledImport(t *testing.T) {
 }
 
 func TestRefusalOfAScatteredImportHasItsCommand(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it writes 200,000 tuples")
-	}
+	testenv.Long(t, "writes 200,000 tuples")
 	s := startOldStore(t)
 	var last uint64
 	for range 200 {

@@ -24,11 +24,11 @@ import (
 // keys, the same sequences verify plainStore against it.
 func TestBehavesAsOpenFGA(t *testing.T) {
 	t.Run("Pemba", func(t *testing.T) { runSequences(t, start(t, server.Config{})) })
+	address := os.Getenv("PEMBA_TEST_OPENFGA")
+	if address == "" {
+		return
+	}
 	t.Run("OpenFGA", func(t *testing.T) {
-		address := os.Getenv("PEMBA_TEST_OPENFGA")
-		if address == "" {
-			t.Skip("PEMBA_TEST_OPENFGA is not set")
-		}
 		conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
 		must(t, err)
 		t.Cleanup(func() { must(t, conn.Close()) })
