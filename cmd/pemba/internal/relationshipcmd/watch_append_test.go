@@ -132,7 +132,8 @@ func (r *recorded) addStores(t *testing.T) {
 		snap, err := r.Replica.SnapshotAt(r.Replica.Head())
 		r.must(err)
 		defer snap.Close()
-		for range snap.Documents(t.Context(), "fga/", "") {
+		for _, err := range snap.Documents(t.Context(), "fga/", "") {
+			r.must(err)
 			return false
 		}
 		return true
