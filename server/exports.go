@@ -4,26 +4,12 @@ import (
 	"context"
 	"time"
 
-	"google.golang.org/protobuf/types/known/structpb"
-
-	"github.com/pemba-authz/pemba/internal/backend"
-	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/backup"
 	"github.com/pemba-authz/pemba/internal/portal"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/service/pembaapi"
 	"github.com/pemba-authz/pemba/internal/store"
 )
-
-// ValuesOf converts a struct to a map. Numbers stay exact, as with UseNumber of
-// encoding/json. It returns nil if there are no fields.
-func ValuesOf(s *structpb.Struct) (map[string]any, error) { return apiconv.ToMap(s) }
-
-// StructOf converts values from a JSON decoder to a struct. Numbers stay exact. It
-// returns nil if there are no values.
-func StructOf(values map[string]any) (*structpb.Struct, error) {
-	return apiconv.StructOf(values)
-}
 
 // WriteBackup writes a snapshot as a backup, without revoked credentials and without
 // relationships that have expired at now. It sets the format and the schema of head.
@@ -46,10 +32,6 @@ func CheckJoin(address string) error {
 // BackupHeader marks an export as part of a backup. It then includes relationships that have
 // expired only by a clock that may be wrong.
 const BackupHeader = headers.Backup
-
-// SuspendedDefinition is in the schema while an import has written only part of a state.
-// Checks and lookups fail at such a revision.
-const SuspendedDefinition = backend.SuspendedDefinition
 
 // SuspendHeader lets a large change suspend permissions ("true"), or a schema write end that ("end").
 const SuspendHeader = headers.Suspend

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/cli/nodeserver"
 	"github.com/pemba-authz/pemba/internal/format/fgafile"
 	"github.com/pemba-authz/pemba/internal/testenv/clitest"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
@@ -129,7 +130,7 @@ func (d *reviewedData) run(command string) (code int, stdout, stderr string) {
 
 func runReview(ctx context.Context, args []string) (code int, stdout, stderr string) {
 	var out, notes strings.Builder
-	a := &cli.App{Stdout: &out, Stderr: &notes}
+	a := &cli.App{Stdout: &out, Stderr: &notes, NewNodeServer: nodeserver.New}
 	root := newRoot(a)
 	root.SetArgs(args)
 	code = a.Report(root.ExecuteContext(ctx))

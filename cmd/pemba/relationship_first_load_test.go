@@ -15,6 +15,7 @@ import (
 	fga "github.com/openfga/api/proto/openfga/v1"
 
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/cli/nodeserver"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
@@ -125,7 +126,7 @@ func randomLines(rng *rand.Rand, count int, repeats bool) (lines []string) {
 func (d *tupleData) contents() string {
 	text, _ := d.call("relationship export", "", 0)
 	ctx := d.t.Context()
-	err := (&cli.App{Stderr: io.Discard}).WithNode(ctx, d.flags[1], false, func(n *cli.Node) error {
+	err := (&cli.App{Stderr: io.Discard, NewNodeServer: nodeserver.New}).WithNode(ctx, d.flags[1], false, func(n *cli.Node) error {
 		if err := n.Replica.Verify(ctx, nil); err != nil {
 			return err
 		}

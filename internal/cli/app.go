@@ -27,6 +27,8 @@ type App struct {
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 
+	NewNodeServer NewNodeServer // needed by commands that start a Node
+
 	Root    *cobra.Command // has the flags of all commands
 	Running *cobra.Command // the one that was called
 

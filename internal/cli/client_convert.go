@@ -5,8 +5,8 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/protocol/relproto"
-	"github.com/pemba-authz/pemba/server"
 )
 
 // Between the messages of the API and what is read and printed here.
@@ -16,12 +16,12 @@ func WireRelationship(r engine.Relationship) (*v1.Relationship, error) {
 }
 
 // StructOf converts what a JSON decoder gave, nil for nothing.
-func StructOf(values map[string]any) (*structpb.Struct, error) { return server.StructOf(values) }
+func StructOf(values map[string]any) (*structpb.Struct, error) { return apiconv.StructOf(values) }
 
 // ValuesOf converts it back. What a server sends can be converted; of anything
 // else the doubles are left.
 func ValuesOf(s *structpb.Struct) map[string]any {
-	values, err := server.ValuesOf(s)
+	values, err := apiconv.ToMap(s)
 	if err != nil {
 		return s.AsMap()
 	}

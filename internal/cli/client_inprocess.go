@@ -18,17 +18,39 @@ import (
 	"github.com/pemba-authz/pemba/internal/lib/thresholds"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
-	"github.com/pemba-authz/pemba/server"
 )
 
 // Node is a cluster of one in this process, without a listener: what --data-dir
 // is to commands.
 type Node struct {
 	Replica *replica.Replica
-	Server  *server.Server
+	Server  NodeServer
 	pipe    *pipe.Pipe
 	Conn    *grpc.ClientConn
 }
+
+// NodeServer is what commands need of a server.Server.
+type NodeServer interface {
+	Options() []grpc.ServerOption
+	Register(*grpc.Server)
+	FirstLoad(ctx context.Context, storeID string) (store.FirstLoadConfig, error)
+	Close()
+}
+
+// NewNodeServer builds the server of an open replica; see package nodeserver.
+type NewNodeServer func(*replica.Replica, *slog.Logger, NodePurpose) (NodeServer, error)
+
+// NodePurpose selects the rules of a NodeServer.
+type NodePurpose int
+
+const (
+	// ForDirectory serves the commands that are given --data-dir.
+	ForDirectory NodePurpose = iota
+	// ForRestore is ForDirectory without the protection of the portal's data.
+	ForRestore
+	// ForStoreFiles lifts the limits on the size of models, which are for remote callers.
+	ForStoreFiles
+)
 
 // WithNode runs f on the node of a directory. Only a command that writes a
 // schema makes a new one: any other word on an empty directory is a wrong
@@ -97,32 +119,33 @@ func (a *App) StartNode(ctx context.Context, dir string, config store.Config) (*
 }
 
 func (a *App) StartNodeOf(ctx context.Context, config replica.Config) (*Node, error) {
-	return startNode(ctx, config, nil)
+	return a.startNode(ctx, config, ForDirectory)
 }
 
 // StartNodeForRestore is StartNodeOf without the protection of the portal's data.
 func (a *App) StartNodeForRestore(ctx context.Context, config replica.Config) (*Node, error) {
-	return startNode(ctx, config, &server.Reserved{RawWrites: true})
+	return a.startNode(ctx, config, ForRestore)
 }
 
-func startNode(ctx context.Context, config replica.Config, reserved *server.Reserved) (*Node, error) {
+func (a *App) startNode(ctx context.Context, config replica.Config, purpose NodePurpose) (*Node, error) {
 	r, err := replica.Open(ctx, config)
 	if err != nil {
 		return nil, err
 	}
-	n, err := ServeInProcess(config.Dir, server.Config{Replica: r, Logger: config.Logger, Reserved: reserved, Offline: true})
+	s, err := a.NewNodeServer(r, config.Logger, purpose)
+	if err != nil {
+		return nil, errors.Join(err, r.Close())
+	}
+	n, err := ServeInProcess(config.Dir, r, s)
 	if err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
 	return n, nil
 }
 
-// ServeInProcess serves an open replica to this process alone. Errors call it by name.
-func ServeInProcess(name string, config server.Config) (*Node, error) {
-	s, err := server.New(config)
-	if err != nil {
-		return nil, err
-	}
+// ServeInProcess serves an open replica to this process alone, and takes over closing s. Errors
+// call it by name.
+func ServeInProcess(name string, r *replica.Replica, s NodeServer) (*Node, error) {
 	g := grpc.NewServer(s.Options()...)
 	s.Register(g)
 	p, err := pipe.Serve(g, name, callOptions(name)...)
@@ -130,7 +153,7 @@ func ServeInProcess(name string, config server.Config) (*Node, error) {
 		s.Close()
 		return nil, err
 	}
-	return &Node{Replica: config.Replica, Server: s, Conn: p.Conn, pipe: p}, nil
+	return &Node{Replica: r, Server: s, Conn: p.Conn, pipe: p}, nil
 }
 
 // Stop ends the node.

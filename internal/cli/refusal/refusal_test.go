@@ -50,7 +50,11 @@ func startRefusingNode(t *testing.T, stores server.OpenFGAConfig) *grpc.ClientCo
 	}
 	config := server.Config{Replica: r, Auth: auth, Logger: log, OpenFGA: stores}
 	config.Limits.Engine.CaveatCost = 1000
-	n, err := cli.ServeInProcess("node", config)
+	s, err := server.New(config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n, err := cli.ServeInProcess("node", r, s)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,12 +14,14 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/cli/nodeserver"
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
-// StartNode makes a store with a schema in a new directory and serves it.
+// StartNode makes a store with a schema in a new directory and serves it. It sets a.NewNodeServer.
 func StartNode(t *testing.T, a *cli.App, schema string) (*cli.Node, string) {
 	t.Helper()
+	a.NewNodeServer = nodeserver.New
 	dir := filepath.Join(t.TempDir(), "data")
 	n, err := a.StartNode(t.Context(), dir, store.Config{CacheBytes: 1 << 20})
 	if err != nil {
@@ -59,7 +61,7 @@ func ListenAt(t *testing.T, address string, register func(*grpc.Server), options
 
 // QuietApp returns an App that discards its output.
 func QuietApp() *cli.App {
-	return &cli.App{Stdout: io.Discard, Stderr: io.Discard, Format: "auto", CacheSize: "16MiB"}
+	return &cli.App{Stdout: io.Discard, Stderr: io.Discard, Format: "auto", CacheSize: "16MiB", NewNodeServer: nodeserver.New}
 }
 
 // Write applies one operation to a relationship, which is given as text.

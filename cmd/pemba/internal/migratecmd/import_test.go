@@ -13,6 +13,7 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/relationshipcmd"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/schemacmd"
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/cli/nodeserver"
 )
 
 // importRun is a command that runs in this process, beside its test.
@@ -30,7 +31,7 @@ type importRun struct {
 func startImport(ctx context.Context, t *testing.T, address string, args ...string) *importRun {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	r := &importRun{T: t, interrupt: cancel, ended: make(chan int, 1), printed: make(chan struct{}, 1)}
-	a := &cli.App{Stdin: io.MultiReader(), Stdout: r, Stderr: r}
+	a := &cli.App{Stdin: io.MultiReader(), Stdout: r, Stderr: r, NewNodeServer: nodeserver.New}
 	root := cli.Group("pemba", "", "", ImportCommands(a), ExportCommands(a),
 		querycmd.CheckCommand(a), relationshipcmd.OpenFGACommands(a, schemacmd.ModelPlanCommand(a)), relationshipcmd.RelationshipCommands(a, nil), schemacmd.SchemaCommands(a))
 	a.SetRoot(root)

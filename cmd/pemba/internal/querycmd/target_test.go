@@ -16,6 +16,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/cli/nodeserver"
 	"github.com/pemba-authz/pemba/internal/format/fgafile"
 	"github.com/pemba-authz/pemba/internal/testenv/clitest"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -125,7 +126,7 @@ func (w *twins) write(cl *cli.Client, texts ...string) {
 
 func runQuestion(ctx context.Context, line string, more ...string) (stdout, stderr string, code int) {
 	var out, notes strings.Builder
-	a := &cli.App{Stdin: io.MultiReader(), Stdout: &out, Stderr: &notes}
+	a := &cli.App{Stdin: io.MultiReader(), Stdout: &out, Stderr: &notes, NewNodeServer: nodeserver.New}
 	root := cli.Group("pemba", "", "", CheckCommand(a), LookupResourcesCommand(a), LookupSubjectsCommand(a), ExpandCommand(a), PermissionCommands(a))
 	a.SetRoot(root)
 	root.SetArgs(append(strings.Fields(line), more...))

@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/pemba-authz/pemba/internal/cli/nodeserver"
 )
 
 // TestValidateLargeStoreTest: a test with more tuples than a request may carry still runs,
@@ -19,7 +21,7 @@ func TestValidateLargeStoreTest(t *testing.T) {
 	if err := os.WriteFile(name, []byte(text+check+"- name: next\n"+check), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r, err := reportOnStore(t.Context(), name)
+	r, err := reportOnStore(t.Context(), nodeserver.New, name)
 	if err != nil || len(r.outcomes) != 2 || r.outcomes[0].result() != "pass" || r.outcomes[1].result() != "fail" {
 		t.Errorf("%+v, %v; want a pass and a failure", r.outcomes, err)
 	}

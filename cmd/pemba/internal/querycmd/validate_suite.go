@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/format/validationfile"
-	"github.com/pemba-authz/pemba/server"
 )
 
 // runValidationFile answers every claim of a suite without errors, and explains those that
@@ -39,7 +39,7 @@ func runValidationFile(ctx context.Context, s *validationfile.ValidationFile, no
 
 func suiteEngine(s *validationfile.ValidationFile, now time.Time) engine.Engine {
 	e := s.Engine(now)
-	e.Limits.CaveatCost = server.DefaultCaveatCost
+	e.Limits.CaveatCost = backend.DefaultCaveatCost
 	return e
 }
 

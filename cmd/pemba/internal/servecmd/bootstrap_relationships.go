@@ -8,6 +8,7 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/querycmd"
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/cli/nodeserver"
 	"github.com/pemba-authz/pemba/internal/replica"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -31,7 +32,7 @@ func bootstrapRelationships(ctx context.Context, r *replica.Replica, all []engin
 			}
 		}
 	}
-	return querycmd.WithStoreNode(r, func(n *cli.Node) error {
+	return querycmd.WithStoreNode(r, nodeserver.New, func(n *cli.Node) error {
 		w, err := cli.NewClient(n.Conn).StartBulk(ctx, &pembav1.WriteBulkOptions{Operation: create})
 		if err == nil {
 			_, err = w.Run(updates, func(*pembav1.WriteBulkResponse) {})

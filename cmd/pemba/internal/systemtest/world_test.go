@@ -18,6 +18,7 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/relationshipcmd"
 	"github.com/pemba-authz/pemba/internal/backup"
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/cli/nodeserver"
 	"github.com/pemba-authz/pemba/internal/lib/thresholds"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -134,7 +135,7 @@ func (w *world) eventually(what string, holds func() bool) {
 // command runs the command line in this process.
 func (w *world) command(args ...string) {
 	var output bytes.Buffer
-	a := &cli.App{Stdin: new(bytes.Buffer), Stdout: &output, Stderr: &output, Thresholds: thresholds.Draw(w.random)}
+	a := &cli.App{Stdin: new(bytes.Buffer), Stdout: &output, Stderr: &output, Thresholds: thresholds.Draw(w.random), NewNodeServer: nodeserver.New}
 	root := cli.Group("pemba", "", "", backupcmd.BackupCommands(a), relationshipcmd.RelationshipCommands(a, nil))
 	a.SetRoot(root)
 	root.SetArgs(args)

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema"
-	"github.com/pemba-authz/pemba/server"
 )
 
 // ErrObstacles ends a copy before it has written anything.
@@ -126,7 +126,7 @@ func (m *Import) adapt(r *v1.Relationship) error {
 }
 
 func (m *Import) adaptContext(r *v1.Relationship, c *schema.Caveat) error {
-	values, err := server.ValuesOf(r.OptionalCaveat.Context)
+	values, err := apiconv.ToMap(r.OptionalCaveat.Context)
 	if err != nil || len(values) == 0 {
 		return err
 	}
@@ -149,7 +149,7 @@ func (m *Import) adaptContext(r *v1.Relationship, c *schema.Caveat) error {
 	if err := checkSize(values); err != nil {
 		return err
 	}
-	r.OptionalCaveat.Context, err = server.StructOf(values)
+	r.OptionalCaveat.Context, err = apiconv.StructOf(values)
 	return err
 }
 

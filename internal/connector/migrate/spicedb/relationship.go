@@ -11,8 +11,8 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/schema"
-	"github.com/pemba-authz/pemba/server"
 )
 
 // key identifies a relationship, whatever its caveat and expiration.
@@ -31,7 +31,7 @@ func text(r *v1.Relationship) string {
 	t := key(r)
 	if c := r.GetOptionalCaveat(); c.GetCaveatName() != "" {
 		t += "[" + c.GetCaveatName()
-		if values, _ := server.ValuesOf(c.GetContext()); len(values) > 0 { // admit reports the error
+		if values, _ := apiconv.ToMap(c.GetContext()); len(values) > 0 { // admit reports the error
 			encoded, _ := json.Marshal(values)
 			t += ":" + string(encoded)
 		}

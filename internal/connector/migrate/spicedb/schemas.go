@@ -15,8 +15,8 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/internal/analysis/property"
+	"github.com/pemba-authz/pemba/internal/protocol/importstate"
 	"github.com/pemba-authz/pemba/schema"
-	"github.com/pemba-authz/pemba/server"
 )
 
 // quarantineCaveat is the caveat of placeholders. Its evaluation always fails, so a
@@ -133,7 +133,7 @@ func edited(s *schema.Schema, edit func(draft *schema.Schema) string) (*schema.S
 	return compile(edit(draft))
 }
 
-func isSuspended(s *schema.Schema) bool { return s.Type(server.SuspendedDefinition) != nil }
+func isSuspended(s *schema.Schema) bool { return s.Type(importstate.CopyInProgress) != nil }
 
 // suspended returns a schema that stores the same relationships and grants no permission.
 // Pemba refuses checks under it; the empty permissions protect the readers that do not
@@ -149,7 +149,7 @@ func suspended(s *schema.Schema) (*schema.Schema, error) {
 				r.Expr = &schema.Nil{}
 			}
 		}
-		return draft.Canonical() + "\n\ndefinition " + server.SuspendedDefinition + " {}"
+		return draft.Canonical() + "\n\ndefinition " + importstate.CopyInProgress + " {}"
 	})
 }
 
