@@ -16,12 +16,12 @@ func (r *rehearsal) restoreBeforeMistake() {
 	admin := func(args ...string) string {
 		return r.run(append(args, "--endpoint", r.haproxy.address, "--ca", r.path("api", "ca.crt"), "--token", r.keys["admin"])...)
 	}
-	const folders = 500
-	var readers strings.Builder
-	for i := range folders {
-		fmt.Fprintf(&readers, "folder:%d#reader@person:ana\n", i)
+	const secrets = 500 // no source owns their relationships
+	var links strings.Builder
+	for i := range secrets {
+		fmt.Fprintf(&links, "secret:%d#folder@folder:plans\n", i)
 	}
-	admin("relationship", "import", r.writeFile("readers.txt", readers.String()))
+	admin("relationship", "import", r.writeFile("links.txt", links.String()))
 
 	web := r.web(r.haproxy)
 	revocations := []struct {
@@ -35,7 +35,7 @@ func (r *rehearsal) restoreBeforeMistake() {
 	var mistake struct {
 		Revision int `json:",string"`
 	}
-	r.must(json.Unmarshal([]byte(admin("relationship", "bulk-delete", "folder", "--yes", "-o", "json")), &mistake))
+	r.must(json.Unmarshal([]byte(admin("relationship", "bulk-delete", "secret", "--yes", "-o", "json")), &mistake))
 	for _, v := range revocations {
 		r.must(v.api.write(r.t.Context(), v.id, false))
 		v.data.acknowledge(v.id, false)
@@ -51,7 +51,7 @@ func (r *rehearsal) restoreBeforeMistake() {
 	r.run("backup", "repeat-revocations", filepath.Join(dir, "discarded.jsonl"), "--data-dir", dir, "--except", fmt.Sprint(mistake.Revision), "--yes")
 	r.startNodes(r.nodes...)
 	r.expectChecks()
-	if got := strings.Count(admin("relationship", "read", "folder"), "\n"); got != folders {
-		r.t.Errorf("%d of the %d readers of folders are restored", got, folders)
+	if got := strings.Count(admin("relationship", "read", "secret"), "\n"); got != secrets {
+		r.t.Errorf("%d of the %d secrets are restored", got, secrets)
 	}
 }
