@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/cli/nodeserver"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv/clitest"
@@ -113,7 +114,7 @@ func TestStoppedMoveCanBeCompleted(t *testing.T) {
 	} {
 		t.Run(c.header, func(t *testing.T) {
 			var notes strings.Builder
-			a := &cli.App{Stdout: io.Discard, Stderr: &notes, Format: "auto"}
+			a := &cli.App{Stdout: io.Discard, Stderr: &notes, Format: "auto", NewNodeServer: nodeserver.New}
 			a.SetRoot(&cobra.Command{})
 			ctx := metadata.AppendToOutgoingContext(t.Context(), c.header, "true")
 			n, err := a.StartNodeOf(ctx, replica.Config{Dir: t.TempDir(), Logger: a.QuietLog(), MaxImport: 1, Store: store.Config{CacheBytes: 1 << 20}})
