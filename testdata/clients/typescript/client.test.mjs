@@ -340,7 +340,9 @@ test("a member leaves a tenant, and keeps her bans", async () => {
   assert.deepEqual(result, { deleted: 2, bans: { "document#banned": 1 }, shared: {}, unreached: {}, unfollowed: {}, remaining: { "document#share": 1, "document#view": 1 } });
   assert.deepEqual([ownership.owned, lifted, unlinked], [{}, {}, { "document#owner": 1 }]);
   assert.deepEqual(await pemba.atLeast(token).checkEach([doc("within"), "share", user("mo")], [doc("beyond"), "share", user("mo")]), [false, true]);
-  await assert.rejects(pemba.deleteWithin(user("mo"), team), { code: "INVALID_ARGUMENT" });
+  // A tenant without objects needs no relations.
+  await pemba.touch([["group", "bare"], "member", user("mo")], [["group", "bare"], "member", user("al")]);
+  assert.equal((await pemba.deleteWithin(user("mo"), ["group", "bare"])).deleted, 1);
 });
 
 test("a delete gives nobody access, and an incomplete one has its result", async (t) => {
@@ -362,6 +364,7 @@ definition doc {
   t.after(() => own.stop());
   const client = open(own.http);
   const failure = (call) => call.then(() => assert.fail("the call succeeded"), (error) => error);
+  await assert.rejects(client.deleteWithin(user("bo"), ["org", "acme"]), { code: "FAILED_PRECONDITION", message: /doc#org/ });
   /** Returns a client whose first request times out, and is then delivered by deliver(). */
   function delayed() {
     const late = {};
