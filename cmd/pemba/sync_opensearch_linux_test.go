@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/pemba-authz/pemba/internal/connector/searchsync"
+	"github.com/pemba-authz/pemba/internal/connector/served"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
@@ -109,7 +110,7 @@ func TestSyncOpenSearch(t *testing.T) {
 	s.run(append(sync, "--once", "--rebuild")...)
 	s.run(append(sync, "--verify")...)
 
-	indexes, err := searchsync.Open(t.Context(), &searchsync.Config{URL: address, Prefix: "other"})
+	indexes, err := searchsync.Open(t.Context(), &searchsync.Config{URL: address, Prefix: "other", Claim: &served.Claim{}})
 	if err != nil {
 		t.Fatal(err)
 	}
