@@ -69,6 +69,7 @@ func newWorld(ctx context.Context, t *testing.T, seed uint64) *world {
 	ctx = metadata.AppendToOutgoingContext(ctx, headers.AllowGain, "true")
 	w := &world{ctx: ctx, t: t, random: rand.New(rand.NewPCG(seed, 1)), dir: t.TempDir(), began: time.Now(), model: newModel()}
 	w.portal = seed%3 == 0
+	t.Chdir(w.dir) // a restore into a server saves the changes that it discards there
 	return w
 }
 
