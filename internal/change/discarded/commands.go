@@ -114,7 +114,7 @@ type run struct {
 
 func (r *run) last() *part { return r.parts[len(r.parts)-1] }
 
-// take reports whether p is a part of the run, as far as is known yet.
+// take adds p if it is a part of the run, as far as is known yet, and reports whether it did.
 func (r *run) take(p *part) bool {
 	switch {
 	case !p.resembles(r.last()):
@@ -134,6 +134,16 @@ func (r *run) take(p *part) bool {
 	return true
 }
 
+// offer adds p to the first run that takes it, and reports whether one did.
+func offer(runs []*run, p *part) bool {
+	for _, r := range runs {
+		if r.take(p) {
+			return true
+		}
+	}
+	return false
+}
+
 // presume returns the first revision of its run for each later part of one.
 func presume(parts []*part) map[uint64]uint64 {
 	labeled := map[uint64]bool{}
@@ -146,8 +156,7 @@ func presume(parts []*part) map[uint64]uint64 {
 			continue
 		}
 		open = slices.DeleteFunc(open, func(r *run) bool { return p.time.Sub(r.last().time) > maxPause })
-		taken := slices.ContainsFunc(open, func(r *run) bool { return r.take(p) })
-		if !taken && p.isFull() {
+		if !offer(open, p) && p.isFull() {
 			r := &run{parts: []*part{p}}
 			open = append(open, r)
 			all = append(all, r)
