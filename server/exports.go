@@ -6,7 +6,6 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/backup"
 	"github.com/pemba-authz/pemba/internal/portal"
-	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/service/pembaapi"
 	"github.com/pemba-authz/pemba/internal/store"
 )
@@ -28,13 +27,3 @@ func (s *Server) FirstLoad(ctx context.Context, storeID string) (store.FirstLoad
 func CheckJoin(address string) error {
 	return pembaapi.CheckJoin(address)
 }
-
-// BackupHeader marks an export as part of a backup. It then includes relationships that have
-// expired only by a clock that may be wrong.
-const BackupHeader = headers.Backup
-
-// SuspendHeader lets a large change suspend permissions ("true"), or a schema write end that ("end").
-const SuspendHeader = headers.Suspend
-
-// UnorderedHeader lets a large change that has no safe order proceed without one ("true").
-const UnorderedHeader = headers.Unordered

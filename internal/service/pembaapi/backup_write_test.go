@@ -8,6 +8,7 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
@@ -28,7 +29,7 @@ func TestBackupKeepsWhatOnlyAWrongClockExpires(t *testing.T) {
 	if made, err := servertest.TakeBackup(t.Context(), t, consolev1.NewBackupServiceClient(h.Conn)); err != nil || made.GetRelationships() != 1 {
 		t.Errorf("the server's backup: %v, %v", made, err)
 	}
-	for header, want := range map[string]int{server.BackupHeader: 1, "other": 0} {
+	for header, want := range map[string]int{headers.Backup: 1, "other": 0} {
 		stream, err := h.Permissions.ExportBulkRelationships(metadata.AppendToOutgoingContext(t.Context(), header, "true"), &v1.ExportBulkRelationshipsRequest{})
 		if err != nil {
 			t.Fatal(err)
@@ -43,7 +44,7 @@ func TestBackupKeepsWhatOnlyAWrongClockExpires(t *testing.T) {
 func TestWriteCannotPassForRestored(t *testing.T) {
 	s := servertest.StartScopeServer(t, nil)
 	write := s.Method("/WriteRelationships")
-	claiming := metadata.AppendToOutgoingContext(servertest.As(s.Ctx, "root"), server.BackupHeader, "true")
+	claiming := metadata.AppendToOutgoingContext(servertest.As(s.Ctx, "root"), headers.Backup, "true")
 	if _, _, err := s.Invoke(claiming, write, servertest.ParseRequest(s, write.Input(), servertest.TouchMany("first", 1))); err != nil {
 		t.Fatal(err)
 	}

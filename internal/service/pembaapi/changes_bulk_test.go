@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
-	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -62,7 +62,7 @@ func TestSuspension(t *testing.T) {
 		_, err := s.Schemas.WriteSchema(ctx, &v1.WriteSchemaRequest{Schema: bannedGroupsSchema})
 		s.Fails(err, codes.FailedPrecondition, "--end-suspension")
 		if abandon {
-			_, err = s.Schemas.WriteSchema(metadata.AppendToOutgoingContext(ctx, server.SuspendHeader, "end"), &v1.WriteSchemaRequest{Schema: suspended})
+			_, err = s.Schemas.WriteSchema(metadata.AppendToOutgoingContext(ctx, headers.Suspend, "end"), &v1.WriteSchemaRequest{Schema: suspended})
 		} else {
 			err = writeBulk(ctx, s, o, lines...)
 		}

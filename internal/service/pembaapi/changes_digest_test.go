@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
-	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -250,7 +250,7 @@ func TestConfirmedMoveThatSuspends(t *testing.T) {
 	for step := 1; step <= 3; step++ {
 		s := servertest.StartStepper(t, 1)
 		resetTo(s.Harness, text, "doc:0#old@user:0", "doc:1#old@user:0", "doc:2#old@user:0")
-		ctx := metadata.AppendToOutgoingContext(t.Context(), server.SuspendHeader, "true")
+		ctx := metadata.AppendToOutgoingContext(t.Context(), headers.Suspend, "true")
 		move := func() error {
 			plan, err := planOfWrite(ctx, s, &pembav1.ProposedWrite{Moves: []*pembav1.ProposedMove{{ResourceType: "doc", From: "old", To: "new"}}})
 			s.Require(err)

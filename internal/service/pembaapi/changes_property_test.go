@@ -25,7 +25,6 @@ import (
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/internal/testenv/enginetest"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
-	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -79,7 +78,7 @@ func writeBulk(ctx context.Context, s *servertest.Stepper, o *pembav1.WriteBulkO
 }
 
 func suspending(ctx context.Context) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, server.SuspendHeader, "true")
+	return metadata.AppendToOutgoingContext(ctx, headers.Suspend, "true")
 }
 
 // sequence is a random history. Its three relations keep their slot through renames and moves.

@@ -125,7 +125,7 @@ func TestPreviewAgreesWithWrite(t *testing.T) {
 		resetTo(h, text, "doc:0#owner@user:0", "doc:1#owner@user:0", "doc:2#owner@user:0", "doc:1#parent@doc:0", "doc:2#parent@doc:1", "doc:0#old@user:0", "doc:1#old@user:0")
 		for range 25 {
 			method, request, proposed := randomWrite(random)
-			ctx, first := metadata.AppendToOutgoingContext(t.Context(), server.SuspendHeader, fmt.Sprint(random.IntN(2) == 0)), h.Replica.Head()
+			ctx, first := metadata.AppendToOutgoingContext(t.Context(), headers.Suspend, fmt.Sprint(random.IntN(2) == 0)), h.Replica.Head()
 			ctx = metadata.AppendToOutgoingContext(ctx, headers.AllowGain, "true") // a preview shows a gain instead of refusing it
 			_, _, previewed := h.Call(ctx, "CompareAccess", servertest.ParseRequest(t, servertest.FindMethod(t, "CompareAccess").Input(), "write {"+proposed+"}"))
 			var err error
@@ -212,7 +212,7 @@ func TestMoveSuspends(t *testing.T) {
 	resetTo(h, text, "doc:0#old@user:0", "doc:1#old@user:0", "doc:2#new@user:0", "doc:1#parent@doc:0")
 	request := fmt.Sprintf(moveOld+"optional_limit: 1 optional_schema_seen { token: %q }", h.Head())
 	h.Replies(codes.FailedPrecondition, "--suspend", "MoveRelationships", request)
-	ctx := metadata.AppendToOutgoingContext(t.Context(), server.SuspendHeader, "true")
+	ctx := metadata.AppendToOutgoingContext(t.Context(), headers.Suspend, "true")
 	for _, suspended := range []bool{true, false} {
 		_, _, err := h.Call(ctx, "MoveRelationships", servertest.ParseRequest(t, servertest.FindMethod(t, "MoveRelationships").Input(), request))
 		if head := h.Replica.Head(); err != nil || (worldAt(h, head).Schema != text) != suspended || viewersAt(h, head) != 0 {
@@ -228,7 +228,7 @@ func TestMoveUnordered(t *testing.T) {
 	text := movingSchema("permission view = old & parent->new")
 	resetTo(h, text, "doc:0#old@user:0", "doc:1#old@user:0", "doc:2#old@user:0")
 	request := moveOld + "optional_limit: 1"
-	ctx := metadata.AppendToOutgoingContext(t.Context(), server.UnorderedHeader, "true")
+	ctx := metadata.AppendToOutgoingContext(t.Context(), headers.Unordered, "true")
 	for left := 3; left > 0; left-- {
 		if left > 1 {
 			h.Replies(codes.FailedPrecondition, "--unordered", "MoveRelationships", request)

@@ -8,6 +8,7 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/importstate"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -148,7 +149,7 @@ func TestModelEditorNeedsProofs(t *testing.T) {
 
 func TestRestoreIntoDirectoryNeedsNoProof(t *testing.T) {
 	h := servertest.Start(t, nil)
-	restoring := metadata.AppendToOutgoingContext(t.Context(), server.BackupHeader, "true")
+	restoring := metadata.AppendToOutgoingContext(t.Context(), headers.Backup, "true")
 	if _, err := h.Schemas.WriteSchema(restoring, &v1.WriteSchemaRequest{Schema: unbanned(provedSchema)}); err != nil {
 		t.Fatal(err)
 	}
@@ -170,7 +171,7 @@ func TestStoredSchemaNeedsNoProof(t *testing.T) {
 
 	// A restore writes these two.
 	s.Must("root", "/WriteSchema", fmt.Sprintf("schema: %q", stored+importstate.RestoreMarker))
-	ending := metadata.AppendToOutgoingContext(servertest.As(s.Ctx, "root"), server.SuspendHeader, "end")
+	ending := metadata.AppendToOutgoingContext(servertest.As(s.Ctx, "root"), headers.Suspend, "end")
 	if _, _, err := s.Invoke(ending, s.Method("/WriteSchema"), &v1.WriteSchemaRequest{Schema: stored}); err != nil {
 		t.Fatal(err)
 	}

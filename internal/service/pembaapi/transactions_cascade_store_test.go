@@ -22,7 +22,6 @@ import (
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/internal/testenv/cascademodel"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
-	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -289,7 +288,7 @@ func TestStoreCascadeEqualsReference(t *testing.T) {
 			for range 2 { // it may need both headers
 				switch servertest.PembaReason(err) {
 				case "NO_SAFE_ORDER":
-					ctx = metadata.AppendToOutgoingContext(ctx, server.SuspendHeader, "true")
+					ctx = metadata.AppendToOutgoingContext(ctx, headers.Suspend, "true")
 				case "WOULD_GRANT":
 					refused = true
 					ctx = liftingBans(ctx)
@@ -333,7 +332,7 @@ func TestStoreCascadeEqualsReference(t *testing.T) {
 				revision = s.changeAfter(start)
 			}
 			if revision != 0 {
-				s.Require(s.undo(metadata.AppendToOutgoingContext(t.Context(), server.UnorderedHeader, "true"), revision))
+				s.Require(s.undo(metadata.AppendToOutgoingContext(t.Context(), headers.Unordered, "true"), revision))
 			}
 			s.expect(tuples...)
 		})
@@ -453,7 +452,7 @@ func TestStoreCascadeAndSuspensions(t *testing.T) {
 	request.DryRun = true
 	_, err = s.stores.DeleteTuplesCascade(t.Context(), request)
 	s.Fails(err, codes.FailedPrecondition, "--suspend")
-	suspending := metadata.AppendToOutgoingContext(t.Context(), server.SuspendHeader, "true")
+	suspending := metadata.AppendToOutgoingContext(t.Context(), headers.Suspend, "true")
 	_, err = s.stores.DeleteTuplesCascade(suspending, request)
 	s.Require(err)
 	if s.Replica.Head() != start {

@@ -21,7 +21,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
 	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/portal"
-	"github.com/pemba-authz/pemba/server"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -152,7 +152,7 @@ func writeBackup(ctx context.Context, a *cli.App, cl *cli.Client, f io.Writer, a
 			return backupJSON{}, err
 		}
 	}
-	err = w.Finish(cl.Exported(metadata.AppendToOutgoingContext(ctx, server.BackupHeader, "true"), stored.ReadAt))
+	err = w.Finish(cl.Exported(metadata.AppendToOutgoingContext(ctx, headers.Backup, "true"), stored.ReadAt))
 	return backupJSON{head.Name(), w.End.Relationships, w.End.Documents, w.End.Sealed}, err
 }
 

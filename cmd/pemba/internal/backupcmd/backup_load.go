@@ -20,9 +20,9 @@ import (
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
 	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/portal"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/importstate"
 	"github.com/pemba-authz/pemba/internal/store"
-	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -48,7 +48,7 @@ func requireEmpty(ctx context.Context, cl *cli.Client, b *backupSource) error {
 // asRestore marks the calls of a restore: the history then does not date its relationships to the
 // restore, and it may read what is not verified yet.
 func asRestore(ctx context.Context) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, server.BackupHeader, "true")
+	return metadata.AppendToOutgoingContext(ctx, headers.Backup, "true")
 }
 
 // load writes a schema, and the relationships and documents of a backup. It returns what the store
@@ -84,7 +84,7 @@ func load(ctx context.Context, a *cli.App, cl *cli.Client, b *backupSource, sche
 		return want, at, err
 	}
 	// The store is not in service yet, so a load that has no safe order may suspend it.
-	suspending := metadata.AppendToOutgoingContext(ctx, server.SuspendHeader, "true")
+	suspending := metadata.AppendToOutgoingContext(ctx, headers.Suspend, "true")
 	done, err := relationshipcmd.Import(suspending, a, cl, relationshipcmd.ImportFlags{Create: true}, relationships, bar)
 	if err == nil {
 		at, err = d.finish()

@@ -17,10 +17,10 @@ import (
 	"github.com/pemba-authz/pemba/internal/backup/objstore"
 	"github.com/pemba-authz/pemba/internal/change/discarded"
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/importstate"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
-	"github.com/pemba-authz/pemba/server"
 )
 
 func backupRestoreCommand(a *cli.App) *cobra.Command {
@@ -115,7 +115,7 @@ func restoreOnline(ctx context.Context, a *cli.App, cl *cli.Client, b *backupSou
 		err = errors.Join(err, deleteStores(ctx, cl, want))
 	}
 	if err == nil && suspend {
-		ending := metadata.AppendToOutgoingContext(ctx, server.SuspendHeader, "end")
+		ending := metadata.AppendToOutgoingContext(ctx, headers.Suspend, "end")
 		_, err = cl.Schemas.WriteSchema(ending, &v1.WriteSchemaRequest{Schema: b.head.Schema})
 	}
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/server"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -70,7 +70,7 @@ func TestNotesOfInterruptedChange(t *testing.T) {
 	a := &cli.App{Stderr: &notes}
 	a.SetRoot(&cobra.Command{})
 	run := &changeRun{app: a, name: "delete", flags: &changeFlags{digest: "0123"}}
-	if err := run.run(metadata.AppendToOutgoingContext(t.Context(), server.SuspendHeader, "true"), interruptedDelete{}); err == nil {
+	if err := run.run(metadata.AppendToOutgoingContext(t.Context(), headers.Suspend, "true"), interruptedDelete{}); err == nil {
 		t.Fatal("the interruption was not reported")
 	}
 	for _, want := range []string{"undo 7 --whole --suspend", "may have given access", "has a new digest"} {

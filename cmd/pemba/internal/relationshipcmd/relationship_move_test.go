@@ -13,10 +13,10 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/cli/nodeserver"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv/clitest"
-	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -109,8 +109,8 @@ func TestStoppedMoveCanBeCompleted(t *testing.T) {
 		header string
 		advice string
 	}{
-		{server.SuspendHeader, "move document#viewer reader --suspend"},
-		{server.UnorderedHeader, "move document#reader viewer"},
+		{headers.Suspend, "move document#viewer reader --suspend"},
+		{headers.Unordered, "move document#reader viewer"},
 	} {
 		t.Run(c.header, func(t *testing.T) {
 			var notes strings.Builder

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
@@ -122,7 +123,7 @@ func TestLargeChangesGrantNothingExtra(t *testing.T) {
 				if !refusesOrder(err) || n.replica.Head() != before {
 					t.Fatalf("want a refusal before any write, got %v", err)
 				}
-				err = run(metadata.AppendToOutgoingContext(t.Context(), server.SuspendHeader, "true"))
+				err = run(metadata.AppendToOutgoingContext(t.Context(), headers.Suspend, "true"))
 			}
 			must(t, err)
 			if n.neverAllowed(t, id, pinned, before); describe().Tuples != c.want {
@@ -137,7 +138,7 @@ func TestOnlyTheSameDeleteResumes(t *testing.T) {
 	id := n.newStore(t, viewModel+"viewer")
 	_, err := n.ImportChanges(t.Context(), &pembav1.ImportChangesRequest{StoreId: id, State: &pembav1.ImportState{Suspended: "a large change is incomplete: delete of group:(any)#(any)"}})
 	must(t, err)
-	ctx := metadata.AppendToOutgoingContext(t.Context(), server.SuspendHeader, "true")
+	ctx := metadata.AppendToOutgoingContext(t.Context(), headers.Suspend, "true")
 	for _, object := range []string{"doc:", "group:"} {
 		_, err = n.DeleteTuples(ctx, &pembav1.DeleteTuplesRequest{StoreId: id, Object: object})
 		must(t, err)

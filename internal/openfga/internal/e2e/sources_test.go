@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
@@ -319,7 +320,7 @@ func TestLargeRoundsGrantNothingExtra(t *testing.T) {
 	if err := f.bulk(t.Context(), 0, members...); !refusesOrder(err) {
 		t.Fatalf("want a refusal of the order, got %v", err)
 	}
-	must(t, f.bulk(metadata.AppendToOutgoingContext(t.Context(), server.SuspendHeader, "true"), 0, members...))
+	must(t, f.bulk(metadata.AppendToOutgoingContext(t.Context(), headers.Suspend, "true"), 0, members...))
 	n.neverAllowed(t, id, described.ModelId, from)
 }
 

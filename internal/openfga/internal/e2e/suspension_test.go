@@ -12,6 +12,7 @@ import (
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/server"
@@ -66,7 +67,7 @@ func TestUnorderedChangeKeepsAnswering(t *testing.T) {
 			return err
 		},
 	} {
-		must(t, change(metadata.AppendToOutgoingContext(t.Context(), server.UnorderedHeader, "true")))
+		must(t, change(metadata.AppendToOutgoingContext(t.Context(), headers.Unordered, "true")))
 	}
 	n.eachCheck(t, id, before, func(_ bool, err error) { must(t, err) })
 	d, err := n.DescribeStore(t.Context(), &pembav1.DescribeStoreRequest{StoreId: id})
