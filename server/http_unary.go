@@ -25,6 +25,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/request/checkjson"
+	"github.com/pemba-authz/pemba/internal/service/openfgaapi"
 	"github.com/pemba-authz/pemba/internal/service/rpc"
 )
 
@@ -65,7 +66,7 @@ func (r unaryRoute) newRequest() proto.Message {
 
 func (s *Server) newUnaryRoutes(direct *rpc.DirectCalls) *unaryRoutes {
 	u := &unaryRoutes{server: s, direct: direct, routes: map[unaryPath]unaryRoute{}, storeHeaders: map[string]string{}}
-	for _, name := range openfga.ResponseHeaders() {
+	for _, name := range openfgaapi.ResponseHeaders() {
 		u.storeHeaders[name] = http.CanonicalHeaderKey(name)
 	}
 	for method := range direct.Methods() {
@@ -82,12 +83,12 @@ func (u *unaryRoutes) add(method string) {
 	}
 	definition := found.(protoreflect.MethodDescriptor)
 	rule := proto.GetExtension(definition.Options(), annotations.E_Http).(*annotations.HttpRule)
-	path, inStore := strings.CutPrefix(rule.GetPost(), openfga.Path+"/{store_id}/")
+	path, inStore := strings.CutPrefix(rule.GetPost(), openfgaapi.Path+"/{store_id}/")
 	request, err := protoregistry.GlobalTypes.FindMessageByName(definition.Input().FullName())
 	if err != nil || path == "" || strings.Contains(path, "{") || rule.GetBody() != "*" || rule.GetResponseBody() != "" {
 		return
 	}
-	if strings.HasPrefix(path, openfga.Path) { // without a store id, before would choose the other gateway
+	if strings.HasPrefix(path, openfgaapi.Path) { // without a store id, before would choose the other gateway
 		return
 	}
 	route := unaryRoute{method: method, request: request}
@@ -101,7 +102,7 @@ func (u *unaryRoutes) find(r *http.Request) (route unaryRoute, storeID string, f
 	if r.Method != http.MethodPost || r.URL.RawPath != "" || r.URL.RawQuery != "" {
 		return route, "", false
 	}
-	path, inStore := strings.CutPrefix(r.URL.Path, openfga.Path+"/")
+	path, inStore := strings.CutPrefix(r.URL.Path, openfgaapi.Path+"/")
 	if inStore {
 		storeID, path, _ = strings.Cut(path, "/")
 	}

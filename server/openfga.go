@@ -12,6 +12,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/openfga"
+	"github.com/pemba-authz/pemba/internal/service/openfgaapi"
 )
 
 // OpenFGAConfig configures OpenFGA's API. The zero value serves it with OpenFGA's limits.
@@ -21,7 +22,7 @@ type OpenFGAConfig struct {
 }
 
 func (s *Server) openFGAHandler(c HTTPConfig, conn *grpc.ClientConn, unary *unaryRoutes) (http.Handler, error) {
-	gateway, err := openfga.Gateway{
+	gateway, err := openfgaapi.Gateway{
 		PassHeader: apiconv.PassHeader, Succeeded: backend.TellStaleness, RetryAfter: apiconv.SetRetryAfter,
 		JSON: apiconv.NewRequestJSON(s.unknown, true), Rewrite: apiconv.EncodeListResult, Wrap: unary.wrap,
 	}.Handler(conn)

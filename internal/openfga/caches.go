@@ -17,7 +17,6 @@ type caches struct {
 	digests bounded.Cache[modelKey, digest]
 	models  bounded.Cache[digest, compiledModel]
 	copies  bounded.Cache[copyKey, compiledModel] // see inStore
-	quiet   bounded.Cache[changesQuery, position] // how far the changes after a position are all of other types
 
 	loading      chan struct{} // has an element for each running call of load
 	compiled     chan struct{} // wakes keepEvicting
@@ -28,7 +27,6 @@ type caches struct {
 const (
 	cachedStores     = 100_000
 	cachedModelBytes = 256 << 20
-	cachedPolls      = 10_000
 
 	bytesPerStore = 1 << 10 // including the digest of a model
 )
@@ -47,7 +45,6 @@ func newCaches(memoryLimit int64) caches {
 		digests:      bounded.New[modelKey, digest](int(stores)),
 		models:       modelCache[digest](modelBytes),
 		copies:       modelCache[copyKey](max(modelBytes/copiesPerModel, 1)),
-		quiet:        bounded.New[changesQuery, position](cachedPolls),
 		loading:      make(chan struct{}, runtime.GOMAXPROCS(0)),
 		compiled:     make(chan struct{}, 1),
 		compilations: new(atomic.Uint64),

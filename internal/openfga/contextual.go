@@ -13,7 +13,7 @@ import (
 // The engine sees one tuple for each key: the first contextual one. OpenFGA considers all tuples
 // of a wildcard, a userset or a parent, including the stored one. So that a false condition does
 // not lift a ban that OpenFGA applies, the strongest tuple counts wherever such a key can exclude.
-func (v *view) hiddenExclusions(q *question) ([]engine.Relationship, error) {
+func (v *View) hiddenExclusions(q *Question) ([]engine.Relationship, error) {
 	if !slices.ContainsFunc(q.contextual, func(r engine.Relationship) bool { return r.Trait != nil }) {
 		return nil, nil
 	}
@@ -26,11 +26,11 @@ func (v *view) hiddenExclusions(q *question) ([]engine.Relationship, error) {
 		if candidates[0] == nil {
 			continue
 		}
-		stored, found, err := v.reader().Find(r.Resource, r.Relation, r.Subject)
+		stored, found, err := v.Reader().Find(r.Resource, r.Relation, r.Subject)
 		if err != nil {
 			return nil, err
 		}
-		plain := sharedPrefix.Plain(r)
+		plain := SharedPrefix.Plain(r)
 		if found && engine.Conforms(v.model.Direct(plain.Resource.Type, plain.Relation), &r.Subject, stored) {
 			candidates = append(candidates, stored)
 		}
@@ -50,7 +50,7 @@ func (v *view) hiddenExclusions(q *question) ([]engine.Relationship, error) {
 }
 
 // strongest returns the first trait that holds, else one that cannot be evaluated, else the first.
-func (v *view) strongest(traits []*engine.Trait, values map[string]any) *engine.Trait {
+func (v *View) strongest(traits []*engine.Trait, values map[string]any) *engine.Trait {
 	best := traits[0]
 	for _, t := range traits {
 		if t == nil {

@@ -104,7 +104,7 @@ func (t *State) ChangesKey() string { return t.known.Space.changes() }
 
 // WriteSets replaces that document if it has the given version, and the store still exists.
 func (t *State) WriteSets(ctx context.Context, value []byte, version store.Revision) (replica.Result, error) {
-	v := &view{knownStore: t.known, service: t.service}
+	v := &View{knownStore: t.known, service: t.service}
 	return v.commit(ctx, &store.Transaction{Documents: []store.DocumentUpdate{{Key: t.SetsKey(), Class: store.ClassOpen, Value: value, IfVersion: &version}}})
 }
 

@@ -11,69 +11,54 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/pemba-authz/pemba/internal/lib/errtype"
-	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/store"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// Limits of an import. A name may be one that CreateStore refuses today.
-const (
-	maxImportedName    = 1024 // bytes
-	maxImportedChanges = 10_000
-	maxProgress        = 7_000 // bytes
-)
+// MaxImportedChanges bounds the changes of one call, and the tuples that it inspects.
+const MaxImportedChanges = 10_000
 
-// ImportStore creates a store with a given id and times, unless it exists.
-func (s *Service) ImportStore(ctx context.Context, r *pembav1.ImportStoreRequest) (*pembav1.ImportStoreResponse, error) {
-	now := s.config.Now().UTC()
-	created, badCreated := timeOr(r.GetCreatedAt(), now)
-	updated, badUpdated := timeOr(r.GetUpdatedAt(), now)
-	if err := cmp.Or(badCreated, badUpdated); err != nil {
-		return nil, err
-	}
-	if n := len(r.GetName()); n == 0 || n > maxImportedName {
-		return nil, invalid("the store name has %d bytes; it must have 1 to %d", n, maxImportedName)
-	}
+// Import creates a store with a given id and times, unless it exists.
+func (s *Service) Import(ctx context.Context, from Info) (created bool, _ error) {
 	for {
-		v, err := s.openStore(ctx, r.GetStoreId())
+		v, err := s.openStore(ctx, from.ID)
 		if err == nil {
-			v.close(ctx)
+			v.Close(ctx)
 		}
-		if !isNotFound(err) {
-			return &pembav1.ImportStoreResponse{}, err
+		if !IsNotFound(err) {
+			return false, err
 		}
-		if err = s.create(ctx, r.GetStoreId(), storeDocument{Name: r.GetName(), Created: created, Updated: updated}, ""); !isConflict(err) {
-			return &pembav1.ImportStoreResponse{Created: true}, err
+		if err = s.create(ctx, from.ID, storeDocument{Name: from.Name, Created: from.Created, Updated: from.Updated}, ""); !isConflict(err) {
+			return true, err
 		}
 	}
 }
 
-// timeOr returns a time that can be stored in nanoseconds, or another if it is not set.
-func timeOr(t *timestamppb.Timestamp, other time.Time) (time.Time, error) {
+// TimeOr returns a time that can be stored in nanoseconds, or another if it is not set.
+func TimeOr(t *timestamppb.Timestamp, other time.Time) (time.Time, error) {
 	if t == nil || t.AsTime().IsZero() {
 		return other, nil
 	}
 	if year := t.AsTime().Year(); !t.IsValid() || year < 1970 || year > 2200 {
-		return other, invalid("the time %s is not between 1970 and 2200", t.AsTime().Format(time.RFC3339))
+		return other, Invalid("the time %s is not between 1970 and 2200", t.AsTime().Format(time.RFC3339))
 	}
 	return t.AsTime(), nil
 }
 
-// ImportModel adds a model with its id, unless the store has it. It keeps a model that is not
-// valid today, as OpenFGA does.
-func (s *Service) ImportModel(ctx context.Context, r *pembav1.ImportModelRequest) (*pembav1.ImportModelResponse, error) {
-	m, err := decodeModel(r.GetModel())
+// ImportModel adds an encoded model with its id, unless the store has it. It keeps a model that is not
+// valid today, as OpenFGA does, and returns its fault.
+func (s *Service) ImportModel(ctx context.Context, storeID string, encoded []byte) (fault string, _ error) {
+	m, err := decodeModel(encoded)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	resp := &pembav1.ImportModelResponse{}
 	if _, err := s.compile(ctx, m); errtype.Is[invalidModel](err) {
-		resp.Invalid = err.Error()
+		fault = err.Error()
 	} else if err != nil {
-		return nil, err
+		return "", err
 	}
 	var check ownedCheck
-	return resp, s.update(ctx, r.GetStoreId(), func(v *view) error {
+	return fault, s.update(ctx, storeID, func(v *View) error {
 		if has, err := v.hasModel(ctx, m); has || err != nil {
 			return err
 		}
@@ -84,39 +69,39 @@ func (s *Service) ImportModel(ctx context.Context, r *pembav1.ImportModelRequest
 func decodeModel(encoded []byte) (*fga.AuthorizationModel, error) {
 	m := &fga.AuthorizationModel{}
 	if err := proto.Unmarshal(encoded, m); err != nil || !IsID(m.GetId()) {
-		return nil, invalid("model is not an openfga.v1.AuthorizationModel with a ULID as its id")
+		return nil, Invalid("model is not an openfga.v1.AuthorizationModel with a ULID as its id")
 	}
 	return m, nil
 }
 
-func (v *view) hasModel(ctx context.Context, m *fga.AuthorizationModel) (bool, error) {
-	stored, err := v.readModel(ctx, m.GetId())
+func (v *View) hasModel(ctx context.Context, m *fga.AuthorizationModel) (bool, error) {
+	stored, err := v.ReadModel(ctx, m.GetId())
 	switch {
-	case isNotFound(err):
+	case IsNotFound(err):
 		return false, nil
 	case err == nil && !proto.Equal(stored, m):
-		return false, invalid("store '%s' has a different model with the id '%s', and models are immutable", v.id, m.GetId())
+		return false, Invalid("store '%s' has a different model with the id '%s', and models are immutable", v.id, m.GetId())
 	}
 	return true, err
 }
 
+// ImportProgress returns what the last call of ImportChanges has noted.
+func (v *View) ImportProgress() (progress string, _ error) {
+	_, err := get(v.snap.Snapshot, v.Space.progress(), &progress)
+	return progress, err
+}
+
 // ImportChanges applies changes and notes the progress of the import, in one transaction.
-func (s *Service) ImportChanges(ctx context.Context, r *pembav1.ImportChangesRequest) (*pembav1.ImportChangesResponse, error) {
-	if n := len(r.GetChanges()); n > maxImportedChanges {
-		return nil, reason.MarkOversize(invalid("the request has %d changes; at most %d are allowed", n, maxImportedChanges))
-	}
-	if n := len(r.GetProgress()); n > maxProgress {
-		return nil, reason.MarkOversize(invalid("progress has %d bytes; at most %d are allowed", n, maxProgress))
-	}
+func (s *Service) ImportChanges(ctx context.Context, r *pembav1.ImportChangesRequest) error {
 	checks := make([]ownedCheck, len(r.GetModels()))
-	return &pembav1.ImportChangesResponse{}, s.update(ctx, r.GetStoreId(), func(v *view) error {
+	return s.update(ctx, r.GetStoreId(), func(v *View) error {
 		var progress string
 		version, err := get(v.snap.Snapshot, v.Space.progress(), &progress)
 		if err != nil {
 			return err
 		}
 		if progress != r.GetPreviousProgress() {
-			return refuse(codes.Aborted, "the import of store '%s' does not match previous_progress: read its progress again", v.id)
+			return Refuse(codes.Aborted, "the import of store '%s' does not match previous_progress: read its progress again", v.id)
 		}
 		tuples, badChange := v.imported(r.GetChanges())
 		note, err := put(v.Space.progress(), r.GetProgress(), version)
@@ -131,13 +116,13 @@ func (s *Service) ImportChanges(ctx context.Context, r *pembav1.ImportChangesReq
 	})
 }
 
-func (v *view) imported(changes []*pembav1.TupleChange) ([]store.TupleUpdate, error) {
+func (v *View) imported(changes []*pembav1.TupleChange) ([]store.TupleUpdate, error) {
 	updates := make([]store.TupleUpdate, len(changes))
 	for i, c := range changes {
 		r, badTuple := v.prefix.Relationship(tupleKey(c.GetTuple()))
-		at, badTime := timeOr(c.GetTime(), time.Time{})
+		at, badTime := TimeOr(c.GetTime(), time.Time{})
 		if err := cmp.Or(badTuple, badTime); err != nil {
-			return nil, invalid("change %d: %v", i, err)
+			return nil, Invalid("change %d: %v", i, err)
 		}
 		updates[i] = store.TupleUpdate{Op: store.Touch, Relationship: r, Time: at, Lenient: true}
 		if c.GetDelete() {

@@ -14,13 +14,13 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// inspect reports how the store and one of its models would treat some tuples.
-func (v *view) inspect(ctx context.Context, modelID string, r *pembav1.DescribeStoreRequest) ([]*pembav1.TupleReport, error) {
-	if n := len(r.GetInspect()); n > maxImportedChanges {
-		return nil, reason.MarkOversize(invalid("inspect has %d tuples; at most %d are allowed", n, maxImportedChanges))
+// Inspect reports how the store and one of its models would treat some tuples.
+func (v *View) Inspect(ctx context.Context, modelID string, r *pembav1.DescribeStoreRequest) ([]*pembav1.TupleReport, error) {
+	if n := len(r.GetInspect()); n > MaxImportedChanges {
+		return nil, reason.MarkOversize(Invalid("inspect has %d tuples; at most %d are allowed", n, MaxImportedChanges))
 	}
 	m, err := v.findModel(ctx, modelID)
-	if err != nil && (r.GetModelId() != "" || !errtype.Is[*refusal](err)) { // a store may have no valid model yet
+	if err != nil && (r.GetModelId() != "" || !errtype.Is[*Refusal](err)) { // a store may have no valid model yet
 		return nil, err
 	}
 	reports := make([]*pembav1.TupleReport, len(r.GetInspect()))
@@ -50,7 +50,7 @@ func (v *view) inspect(ctx context.Context, modelID string, r *pembav1.DescribeS
 	return reports, nil
 }
 
-func (v *view) storable(key *fga.TupleKey) (engine.Relationship, error) {
+func (v *View) storable(key *fga.TupleKey) (engine.Relationship, error) {
 	r, err := v.prefix.Relationship(key)
 	if err != nil || r.Trait == nil {
 		return r, err
@@ -62,7 +62,7 @@ func (v *view) storable(key *fga.TupleKey) (engine.Relationship, error) {
 	return r, err
 }
 
-func (v *view) hasTuple(ctx context.Context, r engine.Relationship) (bool, error) {
+func (v *View) hasTuple(ctx context.Context, r engine.Relationship) (bool, error) {
 	filter := store.Filter{
 		Namespace: v.Space.namespace(), ResourceType: r.Resource.Type, ResourceID: r.Resource.ID, Relation: r.Relation,
 		Subject: &store.SubjectFilter{Type: r.Subject.Type, ID: r.Subject.ID, Relation: &r.Subject.Relation},

@@ -21,10 +21,10 @@ const (
 	maxSuspension = 1000 // bytes of its reason
 )
 
-// openAnswering is openCurrent for calls that decide access. A partial copy may have a grant
+// openAnswering is OpenCurrent for calls that decide access. A partial copy may have a grant
 // without its ban, so it must not answer them.
-func (s *Service) openAnswering(ctx context.Context, want scope) (*view, error) {
-	v, err := s.openCurrent(ctx, want)
+func (s *Service) openAnswering(ctx context.Context, want Scope) (*View, error) {
+	v, err := s.OpenCurrent(ctx, want)
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func (s *Service) openAnswering(ctx context.Context, want scope) (*view, error) 
 }
 
 // suspension returns the error of a store that must not answer now, or nil.
-func (v *view) suspension() error {
+func (v *View) suspension() error {
 	if d := v.describeSuspension(); d != nil {
 		return unavailable(reason.Suspended, "%s: %s", d.Description, d.Remedy)
 	}
@@ -80,7 +80,8 @@ func (t *State) Upstream() *upstream.Copy {
 	return &c
 }
 
-func (v *view) importState() *pembav1.ImportState {
+// ImportState describes the import that has copied the store, if any.
+func (v *View) ImportState() *pembav1.ImportState {
 	state := &pembav1.ImportState{Suspended: v.Suspended}
 	if !v.staleAt().IsZero() {
 		state.StaleAt = timestamppb.New(v.StaleAt)
@@ -112,7 +113,7 @@ func (s *Service) endMirror(ctx context.Context, id string) error {
 
 // checkImportState refuses an import that follows or suspends a store with a source. It could not
 // write the source's tuples, and so would hold back later revocations, or never end the suspension.
-func (v *view) checkImportState(next *pembav1.ImportState) error {
+func (v *View) checkImportState(next *pembav1.ImportState) error {
 	owners, err := v.service.host.Owners(v.id)
 	if err != nil || len(owners) == 0 {
 		return err
@@ -127,12 +128,12 @@ func (v *view) checkImportState(next *pembav1.ImportState) error {
 		return nil
 	}
 	name := slices.Min(slices.Collect(maps.Values(owners)))
-	return &refusal{code: code(codes.FailedPrecondition), reason: reason.ImportBesideSource, message: messagef(
+	return &Refusal{code: Code(codes.FailedPrecondition), reason: reason.ImportBesideSource, message: messagef(
 		"source %q owns tuples of store '%s', so %s: run `pemba source remove %[1]s` first, or select other stores with --store", name, v.id, harm)}
 }
 
 // addImportedDocuments adds the models and the state in a request to tx. Each model has its check.
-func (v *view) addImportedDocuments(ctx context.Context, tx *store.Transaction, r *pembav1.ImportChangesRequest, checks []ownedCheck) (err error) {
+func (v *View) addImportedDocuments(ctx context.Context, tx *store.Transaction, r *pembav1.ImportChangesRequest, checks []ownedCheck) (err error) {
 	doc := v.storeDocument
 	doc.Mirror = doc.Mirror || r.GetMarkMirror()
 	if state := r.GetState(); state != nil {
@@ -141,12 +142,12 @@ func (v *view) addImportedDocuments(ctx context.Context, tx *store.Transaction, 
 		}
 		doc.Suspended = state.GetSuspended()
 		if len(doc.Suspended) > maxSuspension {
-			return invalid("state.suspended has %d bytes; at most %d are allowed", len(doc.Suspended), maxSuspension)
+			return Invalid("state.suspended has %d bytes; at most %d are allowed", len(doc.Suspended), maxSuspension)
 		}
-		if doc.AsOf, err = timeOr(state.GetCurrentAsOf(), time.Time{}); err != nil {
+		if doc.AsOf, err = TimeOr(state.GetCurrentAsOf(), time.Time{}); err != nil {
 			return err
 		}
-		if doc.StaleAt, err = timeOr(state.GetStaleAt(), time.Time{}); err != nil {
+		if doc.StaleAt, err = TimeOr(state.GetStaleAt(), time.Time{}); err != nil {
 			return err
 		}
 		doc.DefaultLimit = !doc.StaleAt.IsZero() && hasDefaultLimit(r.GetProgress())
@@ -158,7 +159,7 @@ func (v *view) addImportedDocuments(ctx context.Context, tx *store.Transaction, 
 			return err
 		}
 		if seen[m.Id] {
-			return invalid("the model '%s' appears twice in the request", m.Id)
+			return Invalid("the model '%s' appears twice in the request", m.Id)
 		}
 		seen[m.Id] = true
 		if has, err := v.hasModel(ctx, m); err != nil {

@@ -15,21 +15,20 @@ import (
 	"github.com/pemba-authz/pemba/internal/lib/errtype"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
-	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
-// WriteAuthorizationModel adds a model, which becomes the newest.
-func (s *Service) WriteAuthorizationModel(ctx context.Context, r *fga.WriteAuthorizationModelRequest) (*fga.WriteAuthorizationModelResponse, error) {
-	m := &fga.AuthorizationModel{Id: ulid.Make().String(), SchemaVersion: r.GetSchemaVersion(), TypeDefinitions: r.GetTypeDefinitions(), Conditions: r.GetConditions()}
+// WriteModel adds a model, which becomes the newest, and sets its id.
+func (s *Service) WriteModel(ctx context.Context, storeID string, m *fga.AuthorizationModel) error {
+	m.Id = ulid.Make().String() // it counts toward the size
 	if err := s.checkModelSize(m); err != nil {
-		return nil, err
+		return err
 	}
 	if _, err := s.compileNew(ctx, m); err != nil {
-		return nil, err
+		return err
 	}
 	var check ownedCheck
-	err := s.update(ctx, r.GetStoreId(), func(v *view) (err error) {
+	return s.update(ctx, storeID, func(v *View) (err error) {
 		// A concurrent model fails the commit, because both rewrite the store's document. This then runs again.
 		if err := v.checkVersion(ctx); err != nil {
 			return err
@@ -39,34 +38,30 @@ func (s *Service) WriteAuthorizationModel(ctx context.Context, r *fga.WriteAutho
 		}
 		return v.addModel(ctx, m, &check)
 	})
-	if err != nil {
-		return nil, err
-	}
-	return &fga.WriteAuthorizationModelResponse{AuthorizationModelId: m.Id}, nil
 }
 
 // checkVersion refuses a call whose header IfVersion does not name the newest model. An empty value,
 // as from an unset variable, must not disable the condition.
-func (v *view) checkVersion(ctx context.Context) error {
+func (v *View) checkVersion(ctx context.Context) error {
 	given := headers.Values(ctx, headers.IfVersion)
 	if len(given) == 0 {
 		return nil
 	}
 	expected := strings.Join(given, ",")
 	if !IsID(expected) && expected != headers.NoModel {
-		return invalid("the version %.80q (Pemba-If-Version) is not the id of a model; for a store without one, it is %q", expected, headers.NoModel)
+		return Invalid("the version %.80q (Pemba-If-Version) is not the id of a model; for a store without one, it is %q", expected, headers.NoModel)
 	}
 	if newest := cmp.Or(v.Newest, headers.NoModel); newest != expected {
-		return refuse(codes.Aborted, "the model was not written, because the store's newest model is %s, and not %s: plan the change again", newest, expected)
+		return Refuse(codes.Aborted, "the model was not written, because the store's newest model is %s, and not %s: plan the change again", newest, expected)
 	}
 	return nil
 }
 
-// parseModel validates a model in JSON as WriteAuthorizationModel would.
+// parseModel validates a model in JSON as WriteModel would.
 func (s *Service) parseModel(ctx context.Context, text, id string) (*fga.AuthorizationModel, compiledModel, error) {
 	source := &fga.AuthorizationModel{}
 	if err := protojson.Unmarshal([]byte(text), source); err != nil {
-		return nil, compiledModel{}, invalid("the model is not the JSON of an authorization model: %v", err)
+		return nil, compiledModel{}, Invalid("the model is not the JSON of an authorization model: %v", err)
 	}
 	source.Id = id
 	err := cmp.Or(s.checkModelSize(source), Validate(&fga.WriteAuthorizationModelRequest{
@@ -83,17 +78,17 @@ func (s *Service) parseModel(ctx context.Context, text, id string) (*fga.Authori
 func (s *Service) compileNew(ctx context.Context, source *fga.AuthorizationModel) (compiledModel, error) {
 	m, err := s.compile(ctx, source)
 	if errtype.Is[invalidModel](err) {
-		err = refuse(fga.ErrorCode_invalid_authorization_model, "%v", err)
+		err = Refuse(fga.ErrorCode_invalid_authorization_model, "%v", err)
 	}
 	return m, err
 }
 
 func (s *Service) checkModelSize(m *fga.AuthorizationModel) error {
 	if n := len(m.TypeDefinitions); n > s.limits.TypesPerModel {
-		return reason.MarkOversize(refuse(fga.ErrorCode_exceeded_entity_limit, "the model has %d types; at most %d are allowed (--openfga-max-types-per-model)", n, s.limits.TypesPerModel))
+		return reason.MarkOversize(Refuse(fga.ErrorCode_exceeded_entity_limit, "the model has %d types; at most %d are allowed (--openfga-max-types-per-model)", n, s.limits.TypesPerModel))
 	}
 	if n := proto.Size(m); n > s.limits.ModelBytes {
-		return reason.MarkOversize(refuse(fga.ErrorCode_exceeded_entity_limit, "the model has %d bytes; at most %d are allowed (--openfga-max-model-bytes)", n, s.limits.ModelBytes))
+		return reason.MarkOversize(Refuse(fga.ErrorCode_exceeded_entity_limit, "the model has %d bytes; at most %d are allowed (--openfga-max-model-bytes)", n, s.limits.ModelBytes))
 	}
 	return nil
 }
@@ -106,12 +101,12 @@ func idAfter(newest string) (string, error) {
 	}
 	last, err := ulid.Parse(newest)
 	if err != nil || id.SetTime(last.Time()+1) != nil {
-		return "", invalid("cannot generate an id greater than that of the newest model, '%s'", newest)
+		return "", Invalid("cannot generate an id greater than that of the newest model, '%s'", newest)
 	}
 	return id.String(), nil
 }
 
-func (v *view) addModel(ctx context.Context, m *fga.AuthorizationModel, check *ownedCheck) error {
+func (v *View) addModel(ctx context.Context, m *fga.AuthorizationModel, check *ownedCheck) error {
 	unchanged, err := check.run(ctx, v, m)
 	if err != nil {
 		return err
@@ -128,46 +123,6 @@ func (v *view) addModel(ctx context.Context, m *fga.AuthorizationModel, check *o
 	}
 	_, err = v.propose(ctx, &store.Transaction{DocumentPreconditions: unchanged, Documents: append(parts, update)})
 	return err
-}
-
-// ReadAuthorizationModel returns a model as it was written.
-func (s *Service) ReadAuthorizationModel(ctx context.Context, r *fga.ReadAuthorizationModelRequest) (*fga.ReadAuthorizationModelResponse, error) {
-	v, err := s.openAt(ctx, scope{store: r.GetStoreId(), mode: replica.Acknowledged}, "", s.openCurrent)
-	if err != nil {
-		return nil, err
-	}
-	defer v.close(ctx)
-	m, err := v.readModel(ctx, r.GetId())
-	return &fga.ReadAuthorizationModelResponse{AuthorizationModel: m}, err
-}
-
-// ReadAuthorizationModels lists the models of a store, the newest first.
-func (s *Service) ReadAuthorizationModels(ctx context.Context, r *fga.ReadAuthorizationModelsRequest) (*fga.ReadAuthorizationModelsResponse, error) {
-	token, err := parseToken(r.GetContinuationToken(), "models", 1)
-	if err != nil {
-		return nil, err
-	}
-	v, err := s.openAt(ctx, scope{store: r.GetStoreId(), mode: replica.Acknowledged}, "", s.openCurrent)
-	if err != nil {
-		return nil, err
-	}
-	defer v.close(ctx)
-	resp := &fga.ReadAuthorizationModelsResponse{}
-	for written, err := range v.modelsBefore(ctx, v.snap.Snapshot, token[0]) {
-		if err != nil {
-			return nil, err
-		}
-		if n := len(resp.AuthorizationModels); n == pageSize(r.GetPageSize()) {
-			resp.ContinuationToken = newToken("models", resp.AuthorizationModels[n-1].Id)
-			break
-		}
-		m, err := v.readModel(ctx, written.ID)
-		if err != nil {
-			return nil, err
-		}
-		resp.AuthorizationModels = append(resp.AuthorizationModels, m)
-	}
-	return resp, nil
 }
 
 // WrittenModel is a model of a store, with the revision that wrote it.
@@ -201,6 +156,11 @@ func (k *knownStore) modelsBefore(ctx context.Context, snap *store.Snapshot, id 
 // ModelsBefore returns the models that precede an id, or all for "", the newest first.
 func (t *State) ModelsBefore(ctx context.Context, snap *store.Snapshot, id string) iter.Seq2[WrittenModel, error] {
 	return t.known.modelsBefore(ctx, snap, id)
+}
+
+// ModelsBefore returns the models that precede an id, or all for "", the newest first.
+func (v *View) ModelsBefore(ctx context.Context, id string) iter.Seq2[WrittenModel, error] {
+	return v.modelsBefore(ctx, v.snap.Snapshot, id)
 }
 
 // ModelBytes returns the size of a model as protobuf.

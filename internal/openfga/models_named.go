@@ -14,7 +14,7 @@ import (
 func (s *Service) ModelID(ctx context.Context, snap *replica.Snapshot, in store.Namespace, model *schema.Schema) (found string, _ error) {
 	name := strings.TrimSuffix(string(in), ":")
 	of := space(name[len(name)-spaceLength:])
-	v := &view{knownStore: &knownStore{storeDocument: storeDocument{Space: of}}, service: s, snap: snap}
+	v := &View{knownStore: &knownStore{storeDocument: storeDocument{Space: of}}, service: s, snap: snap}
 	err := v.eachModel(ctx, "", func(id string, m compiledModel) {
 		if s.inStore(m, of.prefix()).Schema == model {
 			found = id

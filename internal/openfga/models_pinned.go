@@ -16,7 +16,7 @@ func (t *State) Models(ctx context.Context) ([]*schema.Schema, error) {
 	if t == nil {
 		return nil, nil
 	}
-	v, err := t.service.openCurrent(ctx, scope{store: t.ID, mode: replica.FullyConsistent})
+	v, err := t.service.OpenCurrent(ctx, Scope{Store: t.ID, Mode: replica.FullyConsistent})
 	if err != nil {
 		return nil, err
 	}
@@ -34,7 +34,7 @@ func (t *State) Earlier(ctx context.Context, snap *replica.Snapshot, other *Stat
 	if other.Model.ID != t.Model.ID {
 		skip = t.Model.ID
 	}
-	err := (&view{knownStore: t.known, service: t.service, snap: snap}).eachModel(ctx, skip, func(id string, m compiledModel) {
+	err := (&View{knownStore: t.known, service: t.service, snap: snap}).eachModel(ctx, skip, func(id string, m compiledModel) {
 		if pinned := *t; id != t.Model.ID {
 			pinned.Model = t.service.inStore(m, t.Prefix).withID(id)
 			earlier = append(earlier, &pinned)
@@ -44,14 +44,14 @@ func (t *State) Earlier(ctx context.Context, snap *replica.Snapshot, other *Stat
 }
 
 // models returns the distinct models of the store, with stored names.
-func (v *view) models(ctx context.Context) ([]*schema.Schema, error) {
+func (v *View) models(ctx context.Context) ([]*schema.Schema, error) {
 	all := []*schema.Schema{}
 	err := v.eachModel(ctx, "", func(_ string, m compiledModel) { all = append(all, v.service.inStore(m, v.prefix).Schema) })
 	return all, err
 }
 
 // eachModel visits equal models once, because some applications write theirs at every start.
-func (v *view) eachModel(ctx context.Context, skipID string, visit func(id string, m compiledModel)) error {
+func (v *View) eachModel(ctx context.Context, skipID string, visit func(id string, m compiledModel)) error {
 	seen := map[digest]bool{}
 	return forEach(v.snap.DocumentsBackward(ctx, v.Space.models(), ""), func(part store.Document) error {
 		id, first := strings.CutSuffix(strings.TrimPrefix(part.Key, v.Space.models()), partKey("/", 0))
@@ -59,7 +59,7 @@ func (v *view) eachModel(ctx context.Context, skipID string, visit func(id strin
 			return nil
 		}
 		m, err := v.findCompiled(ctx, id)
-		if errtype.Is[*refusal](err) { // an invalid model answers nothing
+		if errtype.Is[*Refusal](err) { // an invalid model answers nothing
 			return nil
 		}
 		if err == nil && !seen[m.digest] {

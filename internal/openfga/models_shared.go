@@ -14,24 +14,24 @@ import (
 	"github.com/pemba-authz/pemba/internal/lib/errtype"
 )
 
-// Stores with equal models share one compiled model, whose types begin with sharedPrefix.
+// Stores with equal models share one compiled model, whose types begin with SharedPrefix.
 //
 // Invariant: a compiled model depends only on the bytes of its digest, and nothing that is derived
 // from a store's tuples is kept under it alone. What separates the stores instead:
 //
-//   - Tuples, both stored and contextual: the engine reads only through view.reader, which confines
-//     every type to the store. No tuple is stored under sharedPrefix.
+//   - Tuples, both stored and contextual: the engine reads only through View.Reader, which confines
+//     every type to the store. No tuple is stored under SharedPrefix.
 //   - Cached results and plans: the graph source of that reader adds the store to their keys.
-//   - Cursors: a list's name has the store's own prefix (view.listName).
+//   - Cursors: a list's name has the store's own prefix (View.ListName).
 //   - Staleness, suspension and the scopes of keys: the store's id selects them, before a model is opened.
-//   - Errors, explanations and the decision log: they remove sharedPrefix, and take the ids of the
+//   - Errors, explanations and the decision log: they remove SharedPrefix, and take the ids of the
 //     store and the model from the view. A compiled model has neither.
 //
 // The features that analyze a schema together with stored relationships, such as large changes and
 // permission sets, get a renamed copy from inStore. That belongs to one store.
 
-// sharedPrefix has the length of a store's prefix, but no space contains a zero.
-const sharedPrefix fgamodel.Prefix = "~0000000000:"
+// SharedPrefix has the length of a store's prefix, but no space contains a zero.
+const SharedPrefix fgamodel.Prefix = "~0000000000:"
 
 // digest identifies a model apart from its id.
 type digest [sha256.Size]byte
@@ -48,7 +48,7 @@ type copyKey struct {
 	prefix fgamodel.Prefix
 }
 
-// compiledModel is a model with sharedPrefix, or its copy for a store.
+// compiledModel is a model with SharedPrefix, or its copy for a store.
 type compiledModel struct {
 	*fgamodel.Model // without an id
 	digest          digest
@@ -73,8 +73,8 @@ func (m compiledModel) withID(id string) *fgamodel.Model {
 // invalidModel is the first fault of a model. Callers from several stores may receive the same one.
 type invalidModel struct{ error }
 
-// findModel returns a model of the store, with sharedPrefix.
-func (v *view) findModel(ctx context.Context, id string) (*fgamodel.Model, error) {
+// findModel returns a model of the store, with SharedPrefix.
+func (v *View) findModel(ctx context.Context, id string) (*fgamodel.Model, error) {
 	m, err := v.findCompiled(ctx, id)
 	if err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func (v *view) findModel(ctx context.Context, id string) (*fgamodel.Model, error
 }
 
 // useModel sets the view's model.
-func (v *view) useModel(ctx context.Context, id string) error {
+func (v *View) useModel(ctx context.Context, id string) error {
 	m, err := v.findCompiled(ctx, id)
 	if err != nil {
 		return err
@@ -94,7 +94,7 @@ func (v *view) useModel(ctx context.Context, id string) error {
 }
 
 // findStoredModel returns a model of the store, with the names under which its tuples are stored.
-func (v *view) findStoredModel(ctx context.Context, id string) (*fgamodel.Model, error) {
+func (v *View) findStoredModel(ctx context.Context, id string) (*fgamodel.Model, error) {
 	m, err := v.findCompiled(ctx, id)
 	if err != nil {
 		return nil, err
@@ -102,7 +102,7 @@ func (v *view) findStoredModel(ctx context.Context, id string) (*fgamodel.Model,
 	return v.service.inStore(m, v.prefix).withID(id), nil
 }
 
-func (v *view) findCompiled(ctx context.Context, id string) (compiledModel, error) {
+func (v *View) findCompiled(ctx context.Context, id string) (compiledModel, error) {
 	s := v.service
 	key := modelKey{v.Space, id}
 	if sum, ok := s.digests.Get(key); ok {
@@ -112,7 +112,7 @@ func (v *view) findCompiled(ctx context.Context, id string) (compiledModel, erro
 	}
 	m, err := s.load(ctx, func() ([]byte, error) { return v.encodedModel(ctx, id) })
 	if errtype.Is[invalidModel](err) { // only an import stores such a model
-		return m, invalid("authorization model '%s' is not valid: %v", id, err)
+		return m, Invalid("authorization model '%s' is not valid: %v", id, err)
 	}
 	if err == nil {
 		s.digests.Set(key, m.digest)
@@ -146,7 +146,7 @@ func (s *Service) load(ctx context.Context, read func() ([]byte, error)) (compil
 			return compiledModel{}, err
 		}
 		s.compilations.Add(1)
-		m, err := fgamodel.Compile(source, sharedPrefix, s.conditions)
+		m, err := fgamodel.Compile(source, SharedPrefix, s.conditions)
 		if err != nil {
 			return compiledModel{}, invalidModel{err}
 		}

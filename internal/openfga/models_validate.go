@@ -14,11 +14,11 @@ func (s *Service) ValidateModel(m *fga.AuthorizationModel) error {
 	if err := s.checkModelSize(m); err != nil {
 		return err
 	}
-	if _, err := fgamodel.Compile(m, sharedPrefix, s.conditions); err != nil { // drafts stay out of the cache
+	if _, err := fgamodel.Compile(m, SharedPrefix, s.conditions); err != nil { // drafts stay out of the cache
 		return err
 	}
 	if len(m.TypeDefinitions) == 0 {
-		return invalid("the model has no types; add one, such as: type user")
+		return Invalid("the model has no types; add one, such as: type user")
 	}
 	return Validate(&fga.WriteAuthorizationModelRequest{StoreId: id, SchemaVersion: m.SchemaVersion, TypeDefinitions: m.TypeDefinitions, Conditions: m.Conditions})
 }

@@ -18,21 +18,21 @@ import (
 // Queries answers pemba.v1.StoreQueryService at one revision. It must be closed. A name that
 // the model lacks is a *model.NotFoundError.
 type Queries struct {
-	v        *view
+	v        *View
 	contexts *contextCache
 }
 
 // OpenQueries opens a store at the revision that headers.At names, else at the current revision.
 // That is no older than the token of a cursor, which may be empty.
 func (s *Service) OpenQueries(ctx context.Context, storeID, modelID, token string) (Queries, error) {
-	if token != "" && header(ctx, headers.At) == "" { // another member may have served the first page
+	if token != "" && Header(ctx, headers.At) == "" { // another member may have served the first page
 		snap, err := s.config.Replica.AnyClock().Snapshot(ctx, replica.Consistency{Mode: replica.AtLeastAsFresh, Token: token})
 		if err != nil {
 			return Queries{}, err
 		}
 		snap.Close()
 	}
-	v, err := s.openAt(ctx, scope{storeID, true, modelID, s.readMode(ctx, fga.ConsistencyPreference_UNSPECIFIED)}, "", s.openAnswering)
+	v, err := s.OpenAt(ctx, Scope{storeID, true, modelID, s.ReadMode(ctx, fga.ConsistencyPreference_UNSPECIFIED)}, "", s.openAnswering)
 	if err == nil && v.exact {
 		_ = grpc.SetHeader(ctx, metadata.Pairs(headers.At, v.revisionNumber())) // it fails only outside of a call, or when the caller has left
 	}
@@ -47,7 +47,7 @@ func (s Queries) Token() string { return s.v.snap.Token() }
 
 // Relations returns the names of a type's relations; none for an unknown type.
 func (s Queries) Relations(typeName string) (names []string) {
-	if t := s.v.model.Schema.Type(string(sharedPrefix) + typeName); t != nil {
+	if t := s.v.model.Schema.Type(string(SharedPrefix) + typeName); t != nil {
 		for _, r := range t.Members {
 			if r.IsPermission() {
 				names = append(names, r.Name)
@@ -57,7 +57,7 @@ func (s Queries) Relations(typeName string) (names []string) {
 	return names
 }
 
-func (s Queries) question(r *pembav1.StoreQuery) (q question, err error) {
+func (s Queries) question(r *pembav1.StoreQuery) (q Question, err error) {
 	contextual, err := contextualKeys(r.GetContextualTuples())
 	if err != nil {
 		return q, err
@@ -66,33 +66,33 @@ func (s Queries) question(r *pembav1.StoreQuery) (q question, err error) {
 	if err != nil {
 		return q, err
 	}
-	if q.relation == "" {
-		return q, invalid("the relation is missing")
+	if q.Relation == "" {
+		return q, Invalid("the relation is missing")
 	}
-	if q.object.Type, err = s.v.model.Type(r.GetObjectType(), q.relation); err != nil {
+	if q.Object.Type, err = s.v.model.Type(r.GetObjectType(), q.Relation); err != nil {
 		return q, err
 	}
-	q.user.Relation = r.GetUserRelation()
-	if q.user.Type, err = s.v.model.Type(r.GetUserType(), q.user.Relation); err != nil {
+	q.User.Relation = r.GetUserRelation()
+	if q.User.Type, err = s.v.model.Type(r.GetUserType(), q.User.Relation); err != nil {
 		return q, err
 	}
-	q.object.ID = r.GetObjectId()
-	if q.object.ID != "" {
-		if _, err := fgamodel.ParseObject(r.GetObjectType() + ":" + q.object.ID); err != nil {
-			return q, invalid("%v", err)
+	q.Object.ID = r.GetObjectId()
+	if q.Object.ID != "" {
+		if _, err := fgamodel.ParseObject(r.GetObjectType() + ":" + q.Object.ID); err != nil {
+			return q, Invalid("%v", err)
 		}
 	}
-	q.user.ID = r.GetUserId()
-	if q.user.ID != "" { // an id must not pass for a userset
-		if u, err := fgamodel.ParseUser(r.GetUserType() + ":" + q.user.ID); err != nil || u.Relation != "" || u.IsWildcard() {
-			return q, invalid("the user id %.600q is malformed: it must not be '*', contain spaces, ':' or '#', or exceed 512 characters with its type", q.user.ID)
+	q.User.ID = r.GetUserId()
+	if q.User.ID != "" { // an id must not pass for a userset
+		if u, err := fgamodel.ParseUser(r.GetUserType() + ":" + q.User.ID); err != nil || u.Relation != "" || u.IsWildcard() {
+			return q, Invalid("the user id %.600q is malformed: it must not be '*', contain spaces, ':' or '#', or exceed 512 characters with its type", q.User.ID)
 		}
 	}
 	if r.GetUserWildcard() {
-		if q.user.ID != "" || q.user.Relation != "" {
-			return q, invalid("user_wildcard excludes user_id and user_relation")
+		if q.User.ID != "" || q.User.Relation != "" {
+			return q, Invalid("user_wildcard excludes user_id and user_relation")
 		}
-		q.user.ID = engine.Wildcard
+		q.User.ID = engine.Wildcard
 	}
 	return q, nil
 }
@@ -106,16 +106,16 @@ func (s Queries) filter(r *pembav1.SearchRequest) (*engine.ResourceFilter, error
 		return nil, nil
 	}
 	if r.GetQuery().GetObjectId() != "" {
-		return nil, invalid("where applies only to a search for objects")
+		return nil, Invalid("where applies only to a search for objects")
 	}
 	if where.GetRelation() == "" {
-		return nil, invalid("where: the relation is missing")
+		return nil, Invalid("where: the relation is missing")
 	}
 	object := where.GetSubject().GetObject()
 	user := engine.Subject{Object: engine.Object{Type: object.GetObjectType(), ID: object.GetObjectId()}, Relation: where.GetSubject().GetOptionalRelation()}
-	filter, err := s.v.resourceFilter(r.GetQuery().GetObjectType(), where.GetRelation(), user.String())
+	filter, err := s.v.ResourceFilter(r.GetQuery().GetObjectType(), where.GetRelation(), user.String())
 	if err != nil {
-		return nil, invalid("where: %v", err)
+		return nil, Invalid("where: %v", err)
 	}
 	return filter, nil
 }
@@ -123,55 +123,55 @@ func (s Queries) filter(r *pembav1.SearchRequest) (*engine.ResourceFilter, error
 // Check answers a query that has both ids.
 func (s Queries) Check(ctx context.Context, r *pembav1.StoreQuery) (engine.Answer, error) {
 	if r.GetObjectId() == "" || !namesUser(r) {
-		return engine.Answer{}, invalid("a check needs both object_id and user_id")
+		return engine.Answer{}, Invalid("a check needs both object_id and user_id")
 	}
 	q, err := s.question(r)
 	if err != nil {
 		return engine.Answer{}, err
 	}
-	checker := s.v.engine(&q).Checker(ctx, q.user)
+	checker := s.v.Engine(&q).Checker(ctx, q.User)
 	defer checker.Release()
-	return s.v.decide(ctx, batchCall, &q, checker)
+	return s.v.Decide(ctx, BatchCall, &q, checker)
 }
 
 // Search calls found for each certain or conditional result after a place. size is the number of results
 // that the caller expects to read; 0 for all. listing is as in engine.Engine.
 func (s Queries) Search(ctx context.Context, r *pembav1.SearchRequest, listing, after string, size int, found func(result engine.SubjectResult, place string) error) (err error) {
 	if (r.GetQuery().GetObjectId() != "") == namesUser(r.GetQuery()) {
-		return invalid("a search needs either object_id or user_id")
+		return Invalid("a search needs either object_id or user_id")
 	}
 	q, err := s.question(r.GetQuery())
 	if err != nil {
 		return err
 	}
-	q.where, err = s.filter(r)
+	q.Where, err = s.filter(r)
 	if err != nil {
 		return err
 	}
-	e := page{limit: size, after: after}.engine(s.v, &q)
+	e := s.v.ListEngine(&q, size, after)
 	e.WildcardExceptions = true
 	if !s.v.exact { // an exact revision must be complete, so it takes no candidates from others
 		e.Listing = listing
 	}
 	record := decisionlog.Record{Time: s.v.service.config.Decisions.Begin(), Call: "lookup_resources"}
-	defer func() { s.v.decided(ctx, &q, record, err) }()
+	defer func() { s.v.Decided(ctx, &q, record, err) }()
 	take := func(result engine.SubjectResult, place string) error {
 		if result.State == engine.Yes {
 			record.Results++
 		}
 		return found(result, place)
 	}
-	if q.object.ID == "" {
-		candidates, err := q.objectCandidates(ctx, e)
+	if q.Object.ID == "" {
+		candidates, err := q.ObjectCandidates(ctx, e)
 		if err != nil {
-			return unanswered(err)
+			return Unanswered(err)
 		}
-		return unanswered(forEach(candidates.Results(ctx, e, after), func(o engine.Resource) error {
+		return Unanswered(forEach(candidates.Results(ctx, e, after), func(o engine.Resource) error {
 			return take(engine.SubjectResult{ID: o.ID, State: o.State, Missing: o.Missing}, o.Place())
 		}))
 	}
 	record.Call = "lookup_subjects"
-	return unanswered(forEach(e.LookupSubjects(ctx, q.object, q.relation, q.user.Type, q.user.Relation, after), func(u engine.SubjectResult) error {
+	return Unanswered(forEach(e.LookupSubjects(ctx, q.Object, q.Relation, q.User.Type, q.User.Relation, after), func(u engine.SubjectResult) error {
 		return take(u, u.Place())
 	}))
 }

@@ -11,23 +11,23 @@ import (
 func (s Queries) Expand(ctx context.Context, r *pembav1.StoreExpandRequest) (*engine.Tree, error) {
 	object, err := s.v.model.Object(r.GetObject(), r.GetRelation())
 	if err != nil {
-		return nil, invalid("%v", err)
+		return nil, Invalid("%v", err)
 	}
-	tree, err := s.v.engine(&question{}).Expand(ctx, object, r.GetRelation(), r.GetRecursive())
+	tree, err := s.v.Engine(&Question{}).Expand(ctx, object, r.GetRelation(), r.GetRecursive())
 	if err != nil {
-		return nil, unanswered(err)
+		return nil, Unanswered(err)
 	}
 	return s.plainTree(tree), nil
 }
 
 // plainTree returns a tree in the names of the model, without the tuples that the model ignores.
 func (s Queries) plainTree(t *engine.Tree) *engine.Tree {
-	set := sharedPrefix.Plain(engine.Relationship{Resource: t.Resource, Relation: t.Relation})
+	set := SharedPrefix.Plain(engine.Relationship{Resource: t.Resource, Relation: t.Relation})
 	out := &engine.Tree{Resource: set.Resource, Relation: set.Relation, Op: t.Op, Repeated: t.Repeated}
 	for _, stored := range t.Subjects {
 		tuple := engine.Relationship{Resource: t.Resource, Relation: t.Relation, Subject: stored.Subject, Trait: stored.Trait}
 		if s.inForce(tuple) {
-			plain := sharedPrefix.Plain(tuple)
+			plain := SharedPrefix.Plain(tuple)
 			out.Subjects = append(out.Subjects, engine.StoredSubject{Subject: plain.Subject, Trait: plain.Trait})
 		}
 	}
@@ -40,7 +40,7 @@ func (s Queries) plainTree(t *engine.Tree) *engine.Tree {
 		out = out.Children[0] // a relation that is nothing but […] needs one node, not two
 	}
 	if t.Via != nil {
-		out.Via = new(sharedPrefix.Plain(*t.Via))
+		out.Via = new(SharedPrefix.Plain(*t.Via))
 	}
 	return out
 }

@@ -9,7 +9,6 @@ import (
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
@@ -31,23 +30,24 @@ import (
 // Each costs a keyed request two hashes and a lookup.
 const retriedModels = 100
 
-// keyedRequest is a request with an idempotency key. It is nil for one without.
-type keyedRequest struct {
+// KeyedRequest is a request with an idempotency key. It is nil for one without.
+type KeyedRequest struct {
 	key, method, storeID, modelID string
 	content                       []string
 }
 
 // keyFor returns the key in the table that the request would have if it named a model.
-func (r *keyedRequest) keyFor(modelID string) string {
+func (r *KeyedRequest) keyFor(modelID string) string {
 	return requestKey(r.key, append([]string{r.method, r.storeID, modelID}, r.content...)...)
 }
 
-func keyedWrite(ctx context.Context, r *fga.WriteRequest) *keyedRequest {
-	key := header(ctx, headers.IdempotencyKey)
+// KeyedWrite returns nil for a request without an idempotency key.
+func KeyedWrite(ctx context.Context, r *fga.WriteRequest) *KeyedRequest {
+	key := Header(ctx, headers.IdempotencyKey)
 	if key == "" {
 		return nil
 	}
-	return &keyedRequest{key, "Write", r.GetStoreId(), r.GetAuthorizationModelId(), []string{
+	return &KeyedRequest{key, "Write", r.GetStoreId(), r.GetAuthorizationModelId(), []string{
 		r.GetWrites().GetOnDuplicate(), digestSet(r.GetWrites().GetTupleKeys()),
 		r.GetDeletes().GetOnMissing(), digestSet(r.GetDeletes().GetTupleKeys()),
 	}}
@@ -56,62 +56,62 @@ func keyedWrite(ctx context.Context, r *fga.WriteRequest) *keyedRequest {
 // ReplacementKey returns the key in the table for a request, or "" if it has none. snap must be consistent.
 func (w *Writer) ReplacementKey(ctx context.Context, snap *replica.Snapshot, r *pembav1.ReplaceTuplesRequest) (string, error) {
 	const suffix = "\x001" // members of all releases must agree on it
-	key := header(ctx, headers.IdempotencyKey)
+	key := Header(ctx, headers.IdempotencyKey)
 	if key == "" || r.DryRun {
 		return "", nil
 	}
-	request := &keyedRequest{key, "ReplaceTuples", r.StoreId, r.ModelId, []string{r.ExpectedDigest, digestSet(r.Filters), digestSet(r.Tuples)}}
-	key, err := w.at(snap).keyInUse(ctx, request, suffix)
+	request := &KeyedRequest{key, "ReplaceTuples", r.StoreId, r.ModelId, []string{r.ExpectedDigest, digestSet(r.Filters), digestSet(r.Tuples)}}
+	key, err := w.at(snap).KeyInUse(ctx, request, suffix)
 	return key + suffix, err
 }
 
 // creationKey returns "" for a request without a key.
-func creationKey(ctx context.Context, r *fga.CreateStoreRequest) string {
-	key := header(ctx, headers.IdempotencyKey)
+func creationKey(ctx context.Context, name string) string {
+	key := Header(ctx, headers.IdempotencyKey)
 	if key == "" {
 		return ""
 	}
-	return requestKey(key, "CreateStore", r.GetName())
+	return requestKey(key, "CreateStore", name)
 }
 
 // createdBefore returns the store that an earlier attempt has created under a key, or else failure.
-func (s *Service) createdBefore(ctx context.Context, key string, failure error) (*fga.CreateStoreResponse, error) {
+func (s *Service) createdBefore(ctx context.Context, key string, failure error) (Info, error) {
 	newest, err := s.host.Snapshot(ctx, replica.FullyConsistent, "") // this member may not have applied that attempt yet
 	if err != nil {
-		return nil, err
+		return Info{}, err
 	}
 	newest.Close()
 	_, caller := s.host.Call(ctx)
 	first, committed := s.config.Replica.ResultOf(caller, key)
 	if !committed {
-		return nil, failure
+		return Info{}, failure
 	}
 	snap, err := s.config.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.AtExactSnapshot, Token: first.Token})
 	if err != nil {
-		return nil, err
+		return Info{}, err
 	}
 	defer snap.Close()
 	for doc, err := range snap.DocumentsBackward(ctx, StoresPrefix, "") { // ids grow with time
 		if err != nil {
-			return nil, err
+			return Info{}, err
 		}
 		if doc.Version != first.Revision {
 			continue
 		}
 		var made storeDocument
 		if err := parse(doc, &made); err != nil {
-			return nil, err
+			return Info{}, err
 		}
 		id := strings.TrimPrefix(doc.Key, StoresPrefix)
 		s.setHeaders(ctx, id, "", first.Token)
-		return &fga.CreateStoreResponse{Id: id, Name: made.Name, CreatedAt: timestamppb.New(made.Created), UpdatedAt: timestamppb.New(made.Updated)}, nil
+		return made.info(id), nil
 	}
-	return nil, failure
+	return Info{}, failure
 }
 
-// keyInUse returns the key of an earlier attempt, if the table has a result under it followed by a
+// KeyInUse returns the key of an earlier attempt, if the table has a result under it followed by a
 // suffix, and otherwise the request's own. The view must be consistent.
-func (v *view) keyInUse(ctx context.Context, r *keyedRequest, suffix string) (string, error) {
+func (v *View) KeyInUse(ctx context.Context, r *KeyedRequest, suffix string) (string, error) {
 	if r == nil {
 		return "", nil
 	}
@@ -130,7 +130,7 @@ func (v *view) keyInUse(ctx context.Context, r *keyedRequest, suffix string) (st
 
 // recentModelIDs returns the newest first. A new model changes the store's document, so the result
 // holds for as long as the knownStore does.
-func (v *view) recentModelIDs(ctx context.Context) ([]string, error) {
+func (v *View) recentModelIDs(ctx context.Context) ([]string, error) {
 	if known := v.recentModels.Load(); known != nil {
 		return *known, nil
 	}
@@ -171,10 +171,10 @@ func digestSet[M proto.Message](list []M) string {
 	return string(sum.Sum(nil))
 }
 
-// once calls write, which must commit through v, unless a transaction has been committed under
+// Once calls write, which must commit through v, unless a transaction has been committed under
 // the key. It returns the result of that transaction, whichever call proposed it. Without a key,
 // the result is nil.
-func (v *view) once(ctx context.Context, key string, write func() error) (*replica.Result, error) {
+func (v *View) Once(ctx context.Context, key string, write func() error) (*replica.Result, error) {
 	if key == "" {
 		return nil, write()
 	}

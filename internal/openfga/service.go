@@ -1,15 +1,14 @@
-// Package openfga answers OpenFGA's API, openfga.v1.OpenFGAService, over gRPC and HTTP.
+// Package openfga keeps OpenFGA's stores. Package openfgaapi has the handlers of their API, and package
+// largechange plans their changes.
 //
 // A store is a namespace of tuples and a few documents, which documents.go lists. Package
-// fgamodel turns each of its models into a schema for the engine. The server identifies callers
-// and limits calls before they arrive here.
+// fgamodel turns each of its models into a schema for the engine.
 //
 // Start with view.go, which finds the revision, the store and the model of a call, and with
-// models_shared.go, which says how stores share a model but never an answer. Each group
-// of calls has a file. errors.go has OpenFGA's codes, and http.go their form over HTTP.
-// tools.go and import.go answer the reads and copies of pemba.v1.StoreService. state*.go open a store to
-// the reads that it shares with the main schema, writer*.go to the changes, and source_*.go to
-// PostgreSQL sources.
+// models_shared.go, which says how stores share a model but never an answer. questions.go, queries*.go and
+// explain.go evaluate. errors.go has OpenFGA's codes. import*.go keep a copy of an OpenFGA server. state*.go
+// open a store to the reads that it shares with the main schema, writer*.go to the changes, and source_*.go
+// to PostgreSQL sources.
 package openfga
 
 import (
@@ -20,7 +19,6 @@ import (
 	"sync"
 	"time"
 
-	fga "github.com/openfga/api/proto/openfga/v1"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -68,10 +66,8 @@ type Config struct {
 	MemoryLimit int64 // of the process, in bytes, which bounds the caches; 0 means none
 }
 
-// Service is openfga.v1.OpenFGAService. Its methods expect requests that have passed
-// Validate, and their errors must pass Status.
+// Service has the stores of a node. It is safe for concurrent use.
 type Service struct {
-	fga.UnimplementedOpenFGAServiceServer
 	config     Config
 	host       Host
 	limits     Limits
@@ -105,6 +101,9 @@ func New(c Config) *Service {
 	}
 	return s
 }
+
+// Limits returns the limits, with a value in every field.
+func (s *Service) Limits() Limits { return s.limits }
 
 // Close ends the work in the background.
 func (s *Service) Close() {

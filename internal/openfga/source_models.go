@@ -37,21 +37,21 @@ type ownedCheck struct {
 
 // run refuses a newest model that would ignore tuples of a source. Otherwise it returns the
 // preconditions under which that result holds.
-func (c *ownedCheck) run(ctx context.Context, v *view, source *fga.AuthorizationModel) ([]store.DocumentPrecondition, error) {
+func (c *ownedCheck) run(ctx context.Context, v *View, source *fga.AuthorizationModel) ([]store.DocumentPrecondition, error) {
 	owners, err := v.service.host.Owners(v.id)
 	if err != nil || len(owners) == 0 || source.GetId() < v.Newest {
 		return nil, err
 	}
 	next, err := v.service.compile(ctx, source)
 	if errtype.Is[invalidModel](err) {
-		return nil, invalid("a store with a source needs a valid model: %v", err)
+		return nil, Invalid("a store with a source needs a valid model: %v", err)
 	} else if err != nil {
 		return nil, err
 	}
 	return c.runCompiled(ctx, v, v.service.inStore(next, v.prefix).Schema, owners)
 }
 
-func (c *ownedCheck) runCompiled(ctx context.Context, v *view, next *schema.Schema, owners map[sourcestate.Kind]string) ([]store.DocumentPrecondition, error) {
+func (c *ownedCheck) runCompiled(ctx context.Context, v *View, next *schema.Schema, owners map[sourcestate.Kind]string) ([]store.DocumentPrecondition, error) {
 	narrowed, err := v.narrowedKinds(ctx, next, owners)
 	if err != nil || len(narrowed) == 0 {
 		return nil, err
@@ -59,8 +59,8 @@ func (c *ownedCheck) runCompiled(ctx context.Context, v *view, next *schema.Sche
 	conforms := func(r engine.Relationship) error {
 		g := sourcestate.KindOf(&r)
 		if slices.Contains(narrowed, g) && !engine.Conforms(next.Relation(g.Type, g.Relation), &r.Subject, r.Trait) {
-			return refuse(codes.FailedPrecondition, "the model would ignore the tuple '%s' of source %q; allow both conditions until its rows are changed",
-				fgamodel.KeyText(v.keyOf(r)), owners[g])
+			return Refuse(codes.FailedPrecondition, "the model would ignore the tuple '%s' of source %q; allow both conditions until its rows are changed",
+				fgamodel.KeyText(v.KeyOf(r)), owners[g])
 		}
 		return v.service.config.Engine.Pause(ctx)
 	}
@@ -88,7 +88,7 @@ func (c *ownedCheck) runCompiled(ctx context.Context, v *view, next *schema.Sche
 
 // narrowedKinds returns the owned kinds for which a model drops a condition. It refuses a model that
 // removes one of them.
-func (v *view) narrowedKinds(ctx context.Context, next *schema.Schema, owners map[sourcestate.Kind]string) ([]sourcestate.Kind, error) {
+func (v *View) narrowedKinds(ctx context.Context, next *schema.Schema, owners map[sourcestate.Kind]string) ([]sourcestate.Kind, error) {
 	current, err := v.findStoredModel(ctx, v.Newest)
 	if err != nil {
 		return nil, err
@@ -98,7 +98,7 @@ func (v *view) narrowedKinds(ctx context.Context, next *schema.Schema, owners ma
 	for _, g := range slices.SortedFunc(maps.Keys(owners), byText) {
 		kept := conditionsOf(next, g)
 		if len(kept) == 0 {
-			return nil, refuse(codes.FailedPrecondition, "the model removes %s, which is owned by source %q; remove its rule first", v.prefix.Reword(g.String()), owners[g])
+			return nil, Refuse(codes.FailedPrecondition, "the model removes %s, which is owned by source %q; remove its rule first", v.prefix.Reword(g.String()), owners[g])
 		}
 		if slices.ContainsFunc(conditionsOf(current.Schema, g), func(c string) bool { return !slices.Contains(kept, c) }) {
 			narrowed = append(narrowed, g)
@@ -130,7 +130,7 @@ func conditionsOf(s *schema.Schema, g sourcestate.Kind) (signatures []string) {
 }
 
 // eachTupleOf visits the stored tuples of the relations of some kinds.
-func (v *view) eachTupleOf(ctx context.Context, kinds []sourcestate.Kind, visit func(engine.Relationship) error) error {
+func (v *View) eachTupleOf(ctx context.Context, kinds []sourcestate.Kind, visit func(engine.Relationship) error) error {
 	for _, g := range kinds {
 		filter := store.Filter{Namespace: v.Space.namespace(), ResourceType: g.Type, Relation: g.Relation}
 		if err := forEach(v.snap.Relationships(ctx, filter, nil), visit); err != nil {
@@ -141,7 +141,7 @@ func (v *view) eachTupleOf(ctx context.Context, kinds []sourcestate.Kind, visit 
 }
 
 // eachWrittenTuple visits the tuples of all stores that were written after a revision.
-func (v *view) eachWrittenTuple(ctx context.Context, after store.Revision, visit func(engine.Relationship) error) error {
+func (v *View) eachWrittenTuple(ctx context.Context, after store.Revision, visit func(engine.Relationship) error) error {
 	return forEach(v.snap.Changes(ctx, after), func(record *store.ChangeRecord) error {
 		for _, change := range record.Tuples {
 			if change.Op == store.Delete {
@@ -167,7 +167,7 @@ func (s *Service) refusalBySources(ctx context.Context, storeID string, next *sc
 		return "", err
 	}
 	_, err = new(ownedCheck).runCompiled(ctx, v, next, owners)
-	if err != nil && codeOf(err) == code(codes.FailedPrecondition) {
+	if err != nil && CodeOf(err) == Code(codes.FailedPrecondition) {
 		return err.Error(), nil
 	}
 	return "", err

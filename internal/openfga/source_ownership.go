@@ -33,7 +33,7 @@ func (s *Service) PrepareClaim(ctx context.Context, snap *replica.Snapshot, id s
 	if err != nil {
 		return nil, store.DocumentUpdate{}, err
 	}
-	v := &view{knownStore: known, service: s, snap: snap}
+	v := &View{knownStore: known, service: s, snap: snap}
 	newest, err := v.findStoredModel(ctx, v.Newest)
 	if err != nil {
 		return nil, store.DocumentUpdate{}, err
@@ -52,17 +52,17 @@ func ForDelete(err error) error {
 }
 
 // checkDeletable refuses to delete a store that has a source.
-func (v *view) checkDeletable() error {
+func (v *View) checkDeletable() error {
 	owners, err := v.service.host.Owners(v.id)
 	if err != nil || len(owners) == 0 {
 		return err
 	}
 	name := slices.Min(slices.Collect(maps.Values(owners)))
-	return refuse(codes.FailedPrecondition, "store '%s' has tuples of source %q; run `pemba source remove %[2]s` first", v.id, name)
+	return Refuse(codes.FailedPrecondition, "store '%s' has tuples of source %q; run `pemba source remove %[2]s` first", v.id, name)
 }
 
 // guardStale makes the view refuse the questions that depend on a stale source.
-func (v *view) guardStale(ctx context.Context) {
+func (v *View) guardStale(ctx context.Context) {
 	if v.model == nil {
 		return
 	}

@@ -31,7 +31,7 @@ func (s *Service) WriteRound(ctx context.Context, r *pembav1.WriteSourceRoundReq
 
 // tryRound fails with a conflict if the store gets another model meanwhile: see source_models.go.
 func (s *Service) tryRound(ctx context.Context, r *pembav1.WriteSourceRoundRequest, document store.DocumentUpdate) (replica.Result, error) {
-	v, err := s.openModel(ctx, r.StoreId, "")
+	v, err := s.OpenModel(ctx, r.StoreId, "")
 	if err != nil {
 		return replica.Result{}, err
 	}
@@ -56,12 +56,12 @@ func (s *Service) tryRound(ctx context.Context, r *pembav1.WriteSourceRoundReque
 	})
 }
 
-func (v *view) roundUpdates(messages []*v1.RelationshipUpdate) ([]store.Update, error) {
+func (v *View) roundUpdates(messages []*v1.RelationshipUpdate) ([]store.Update, error) {
 	updates := make([]store.Update, len(messages))
 	for i, m := range messages {
 		u, err := v.toUpdate(m)
 		if err != nil {
-			return nil, invalid("update %d: %v", i, err)
+			return nil, Invalid("update %d: %v", i, err)
 		}
 		updates[i] = u
 	}
@@ -69,7 +69,7 @@ func (v *view) roundUpdates(messages []*v1.RelationshipUpdate) ([]store.Update, 
 }
 
 // roundDeletes returns a delete for each match of the filters that no update names.
-func (v *view) roundDeletes(ctx context.Context, filters []*v1.RelationshipFilter, updates []store.Update) (deletes []store.Update, _ error) {
+func (v *View) roundDeletes(ctx context.Context, filters []*v1.RelationshipFilter, updates []store.Update) (deletes []store.Update, _ error) {
 	named := make(map[engine.Relationship]bool, len(updates))
 	for i := range updates {
 		named[updates[i].Relationship.Key()] = true
@@ -87,7 +87,7 @@ func (v *view) roundDeletes(ctx context.Context, filters []*v1.RelationshipFilte
 			named[r.Key()] = true
 			deletes = append(deletes, store.Update{Op: store.Delete, Relationship: r.Key()})
 			if len(named) > limit {
-				return reason.MarkOversize(invalid("the round exceeds the %d updates of one transaction", limit))
+				return reason.MarkOversize(Invalid("the round exceeds the %d updates of one transaction", limit))
 			}
 			return nil
 		})
@@ -98,10 +98,10 @@ func (v *view) roundDeletes(ctx context.Context, filters []*v1.RelationshipFilte
 	return deletes, nil
 }
 
-func (v *view) roundFilter(f *v1.RelationshipFilter) (store.Filter, error) {
+func (v *View) roundFilter(f *v1.RelationshipFilter) (store.Filter, error) {
 	subject := f.GetOptionalSubjectFilter()
 	if f.GetResourceType() == "" || f.GetOptionalRelation() == "" || subject.GetSubjectType() == "" || subject.GetOptionalRelation() == nil {
-		return store.Filter{}, invalid("a source's filter must name a resource type, a relation, a subject type and its relation")
+		return store.Filter{}, Invalid("a source's filter must name a resource type, a relation, a subject type and its relation")
 	}
 	names := State{Prefix: v.prefix, Namespace: v.Space.namespace()}
 	return names.StoredFilter(store.Filter{

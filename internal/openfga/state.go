@@ -49,13 +49,13 @@ func (s *Service) StateAt(ctx context.Context, snap *replica.Snapshot, id, model
 }
 
 // viewAt is StateAt for a call of this package. It leaves snap open if it fails.
-func (s *Service) viewAt(ctx context.Context, snap *replica.Snapshot, id, modelID string) (*view, error) {
+func (s *Service) viewAt(ctx context.Context, snap *replica.Snapshot, id, modelID string) (*View, error) {
 	now, err := s.answering(ctx, id)
 	if err != nil {
 		return nil, err
 	}
 	known, err := s.findStore(snap.Snapshot, id)
-	if isNotFound(err) || (err == nil && known.Space != now.Space) {
+	if IsNotFound(err) || (err == nil && known.Space != now.Space) {
 		return nil, absentAt(id, snap)
 	} else if err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func (s *Service) viewAt(ctx context.Context, snap *replica.Snapshot, id, modelI
 }
 
 func absentAt(id string, snap *replica.Snapshot) error {
-	return refuse(fga.NotFoundErrorCode_store_id_not_found, "store '%s' did not exist at revision %d", id, snap.Revision())
+	return Refuse(fga.NotFoundErrorCode_store_id_not_found, "store '%s' did not exist at revision %d", id, snap.Revision())
 }
 
 func (s *Service) stateOf(ctx context.Context, snap *replica.Snapshot, known *knownStore, modelID string) (*State, error) {
@@ -75,13 +75,13 @@ func (s *Service) stateOf(ctx context.Context, snap *replica.Snapshot, known *kn
 	return v.state(ctx)
 }
 
-func (s *Service) viewOf(ctx context.Context, snap *replica.Snapshot, known *knownStore, modelID string) (_ *view, err error) {
-	v := &view{knownStore: known, service: s, snap: snap}
+func (s *Service) viewOf(ctx context.Context, snap *replica.Snapshot, known *knownStore, modelID string) (_ *View, err error) {
+	v := &View{knownStore: known, service: s, snap: snap}
 	if v.Suspended != "" {
 		return nil, unavailable(reason.Suspended, "store '%s' was suspended at revision %d: %s", v.id, snap.Revision(), v.Suspended)
 	}
 	if modelID > v.Newest && IsID(modelID) { // the cache of models knows no revisions
-		return nil, refuse(fga.ErrorCode_authorization_model_not_found, "Authorization Model '%s' not found in store '%s' at revision %d", modelID, v.id, snap.Revision())
+		return nil, Refuse(fga.ErrorCode_authorization_model_not_found, "Authorization Model '%s' not found in store '%s' at revision %d", modelID, v.id, snap.Revision())
 	}
 	modelID = cmp.Or(modelID, v.Newest)
 	if modelID != "" {
@@ -91,7 +91,7 @@ func (s *Service) viewOf(ctx context.Context, snap *replica.Snapshot, known *kno
 }
 
 // state returns the store with the view's model, if it has one.
-func (v *view) state(ctx context.Context) (*State, error) {
+func (v *View) state(ctx context.Context) (*State, error) {
 	if v.model == nil {
 		return v.stateWith(nil), nil
 	}
@@ -102,13 +102,13 @@ func (v *view) state(ctx context.Context) (*State, error) {
 	return v.stateWith(stored), nil
 }
 
-func (v *view) stateWith(stored *fgamodel.Model) *State {
+func (v *View) stateWith(stored *fgamodel.Model) *State {
 	return &State{ID: v.id, Prefix: v.prefix, Namespace: v.Space.namespace(), Model: stored, service: v.service, known: v.knownStore}
 }
 
 // answering returns the current state of a store, unless it is deleted or suspended.
 func (s *Service) answering(ctx context.Context, id string) (*knownStore, error) {
-	v, err := s.openCurrent(ctx, scope{store: id})
+	v, err := s.OpenCurrent(ctx, Scope{Store: id})
 	if err != nil {
 		return nil, err
 	}

@@ -21,10 +21,10 @@ func (t *State) Defines(typeName, relation string) error {
 		return nil
 	}
 	if t.Model == nil {
-		return invalid("type '%s' not found: the store has no model", typeName)
+		return Invalid("type '%s' not found: the store has no model", typeName)
 	}
 	if _, err := t.Model.Type(typeName, relation); err != nil {
-		return invalid("%v", err)
+		return Invalid("%v", err)
 	}
 	return nil
 }
@@ -32,14 +32,14 @@ func (t *State) Defines(typeName, relation string) error {
 // Allows fails if Write would refuse a relationship, which has stored names.
 func (t *State) Allows(r engine.Relationship) error {
 	if t.Model == nil {
-		return invalid("the store has no model")
+		return Invalid("the store has no model")
 	}
 	key, err := t.Prefix.TupleKey(r)
 	if err != nil {
 		return err
 	}
 	if _, err := t.Model.Tuple(key); err != nil {
-		return invalid("%v", err)
+		return Invalid("%v", err)
 	}
 	return nil
 }
@@ -48,7 +48,7 @@ func (t *State) Allows(r engine.Relationship) error {
 func (t *State) Relationship(tuple *pembav1.Tuple) (engine.Relationship, error) {
 	r, err := t.Prefix.Relationship(tupleKey(tuple))
 	if err != nil {
-		return r, invalid("%v", err)
+		return r, Invalid("%v", err)
 	}
 	return r, nil
 }
@@ -63,7 +63,7 @@ func (t *State) Write(ctx context.Context, updates []store.TupleUpdate, metadata
 
 // Propose is Write for a transaction of tuples.
 func (t *State) Propose(ctx context.Context, tx store.Transaction) (replica.Result, error) {
-	v, err := t.service.openAnswering(ctx, scope{store: t.ID, mode: replica.FullyConsistent})
+	v, err := t.service.openAnswering(ctx, Scope{Store: t.ID, Mode: replica.FullyConsistent})
 	if err != nil {
 		return replica.Result{}, err
 	}
@@ -72,7 +72,7 @@ func (t *State) Propose(ctx context.Context, tx store.Transaction) (replica.Resu
 		return replica.Result{}, storeNotFound(t.ID)
 	}
 	result, err := v.propose(ctx, &tx)
-	if err != nil && codeOf(err) == code(fga.ErrorCode_write_failed_due_to_invalid_input) {
+	if err != nil && CodeOf(err) == Code(fga.ErrorCode_write_failed_due_to_invalid_input) {
 		err = ErrTupleChanged
 	}
 	return result, err

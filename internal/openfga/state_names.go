@@ -59,11 +59,11 @@ func (t *State) StoredFilter(f store.Filter) (_ store.Filter, err error) {
 		f.Subject = &store.SubjectFilter{Type: t.StoredType(s.Type), ID: s.ID, Relation: s.Relation}
 	}
 	if strings.ContainsAny(parts, ":# \t\r\n\x00") {
-		return f, invalid("the filter is malformed: types, ids and relations contain no ':', '#', white space or zero bytes")
+		return f, Invalid("the filter is malformed: types, ids and relations contain no ':', '#', white space or zero bytes")
 	}
 	if f.Relation != "" {
 		if f.Relation, err = fgamodel.ParseRelation(f.Relation); err != nil {
-			return f, invalid("%v", err)
+			return f, Invalid("%v", err)
 		}
 	}
 	return f, nil

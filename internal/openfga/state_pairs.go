@@ -22,12 +22,12 @@ func (s *Service) StatesAt(ctx context.Context, snaps [2]*replica.Snapshot, id, 
 		return [2]*State{t, t}, err
 	}
 	now, err := s.answering(ctx, id)
-	if err != nil && !isNotFound(err) {
+	if err != nil && !IsNotFound(err) {
 		return states, err
 	}
 	var known [2]*knownStore
 	for i, snap := range snaps {
-		if known[i], err = s.findStore(snap.Snapshot, id); err != nil && !isNotFound(err) {
+		if known[i], err = s.findStore(snap.Snapshot, id); err != nil && !IsNotFound(err) {
 			return states, err
 		}
 	}
@@ -39,7 +39,7 @@ func (s *Service) StatesAt(ctx context.Context, snaps [2]*replica.Snapshot, id, 
 	if known[last] == nil {
 		return states, absentAt(id, snaps[last])
 	} else if known[other] != nil && known[other].Space != known[last].Space {
-		return states, invalid("store '%s' was deleted and imported again between the revisions: compare each with a revision at which it was absent", id)
+		return states, Invalid("store '%s' was deleted and imported again between the revisions: compare each with a revision at which it was absent", id)
 	}
 	deleted := now == nil || now.Space != known[last].Space
 	if deleted && !keyscope.Of(ctx).AllStores() {

@@ -5,10 +5,9 @@ import (
 	"crypto/rand"
 	"iter"
 	"strings"
+	"time"
 
 	"github.com/oklog/ulid/v2"
-	fga "github.com/openfga/api/proto/openfga/v1"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/pemba-authz/pemba/internal/lib/errtype"
 	"github.com/pemba-authz/pemba/internal/replica"
@@ -16,19 +15,25 @@ import (
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
-// CreateStore creates an empty store.
-func (s *Service) CreateStore(ctx context.Context, r *fga.CreateStoreRequest) (*fga.CreateStoreResponse, error) {
+// Info describes a store.
+type Info struct {
+	ID, Name         string
+	Created, Updated time.Time
+}
+
+func (d *storeDocument) info(id string) Info { return Info{id, d.Name, d.Created, d.Updated} }
+
+// Create creates an empty store.
+func (s *Service) Create(ctx context.Context, name string) (Info, error) {
 	id := ulid.Make().String()
 	now := s.config.Now().UTC()
-	key := creationKey(ctx, r)
-	err := s.create(ctx, id, storeDocument{Name: r.GetName(), Created: now, Updated: now}, key)
+	key := creationKey(ctx, name)
+	doc := storeDocument{Name: name, Created: now, Updated: now}
+	err := s.create(ctx, id, doc, key)
 	if errtype.Is[*replica.RetryMismatchError](err) { // each attempt has another id
 		return s.createdBefore(ctx, key, err)
 	}
-	if err != nil {
-		return nil, err
-	}
-	return &fga.CreateStoreResponse{Id: id, Name: r.GetName(), CreatedAt: timestamppb.New(now), UpdatedAt: timestamppb.New(now)}, nil
+	return doc.info(id), err
 }
 
 // spaceLength gives a space 50 random bits. The transaction refuses one that is in use.
@@ -47,34 +52,21 @@ func (s *Service) create(ctx context.Context, id string, doc storeDocument, idem
 	return err
 }
 
-// GetStore returns the name and the times of a store.
-func (s *Service) GetStore(ctx context.Context, r *fga.GetStoreRequest) (*fga.GetStoreResponse, error) {
-	v, err := s.readStore(ctx, r.GetStoreId())
-	if err != nil {
-		return nil, err
-	}
-	defer v.close(ctx)
-	return &fga.GetStoreResponse{Id: v.id, Name: v.Name, CreatedAt: timestamppb.New(v.Created), UpdatedAt: timestamppb.New(v.Updated)}, nil
-}
-
-// UpdateStore renames a store.
-func (s *Service) UpdateStore(ctx context.Context, r *fga.UpdateStoreRequest) (*fga.UpdateStoreResponse, error) {
+// Rename renames a store.
+func (s *Service) Rename(ctx context.Context, id, name string) (Info, error) {
 	var doc storeDocument
-	err := s.update(ctx, r.GetStoreId(), func(v *view) error {
+	err := s.update(ctx, id, func(v *View) error {
 		doc = v.storeDocument
-		doc.Name = r.GetName()
+		doc.Name = name
 		doc.Updated = s.config.Now().UTC()
 		return v.save(ctx, doc)
 	})
-	if err != nil {
-		return nil, err
-	}
-	return &fga.UpdateStoreResponse{Id: r.GetStoreId(), Name: doc.Name, CreatedAt: timestamppb.New(doc.Created), UpdatedAt: timestamppb.New(doc.Updated)}, nil
+	return doc.info(id), err
 }
 
-// DeleteStore deletes a store, if it exists. Its data is removed in the background.
-func (s *Service) DeleteStore(ctx context.Context, r *fga.DeleteStoreRequest) (*fga.DeleteStoreResponse, error) {
-	err := s.update(ctx, r.GetStoreId(), func(v *view) error {
+// Delete deletes a store, if it exists. Its data is removed in the background.
+func (s *Service) Delete(ctx context.Context, id string) error {
+	err := s.update(ctx, id, func(v *View) error {
 		if err := v.checkDeletable(); err != nil {
 			return err
 		}
@@ -85,47 +77,38 @@ func (s *Service) DeleteStore(ctx context.Context, r *fga.DeleteStoreRequest) (*
 		}
 		return err
 	})
-	if err != nil && !isNotFound(err) {
-		return nil, err
+	if IsNotFound(err) {
+		return nil
 	}
-	return &fga.DeleteStoreResponse{}, nil
+	return err
 }
 
-// ListStores lists the caller's stores, the oldest first.
-func (s *Service) ListStores(ctx context.Context, r *fga.ListStoresRequest) (*fga.ListStoresResponse, error) {
-	after, err := parseToken(r.GetContinuationToken(), "stores", 1)
-	if err != nil {
-		return nil, err
-	}
+// List returns up to limit of the caller's stores after an id, the oldest first. The name may be "".
+func (s *Service) List(ctx context.Context, name, after string, limit int) (list []Info, _ error) {
 	snap, err := s.host.Snapshot(ctx, replica.Acknowledged, "")
 	if err != nil {
 		return nil, err
 	}
 	defer snap.Close()
 	s.setHeaders(ctx, "", "", snap.Token())
-	size := pageSize(r.GetPageSize())
-	stores := storesAfter(ctx, snap.Snapshot, after[0])
-	if r.GetName() != "" {
-		stores = s.byName.storesAfter(ctx, snap.Snapshot, r.GetName(), after[0], size+1) // one more shows that a page follows
+	stores := storesAfter(ctx, snap.Snapshot, after)
+	if name != "" {
+		stores = s.byName.storesAfter(ctx, snap.Snapshot, name, after, limit)
 	}
-	resp := &fga.ListStoresResponse{}
 	sc := keyscope.Of(ctx)
 	for found, err := range stores {
 		if err != nil {
 			return nil, err
 		}
-		if !sc.Store(found.id) || (r.GetName() != "" && r.GetName() != found.Name) {
+		if !sc.Store(found.id) || (name != "" && name != found.Name) {
 			continue
 		}
-		if n := len(resp.Stores); n == size {
-			resp.ContinuationToken = newToken("stores", resp.Stores[n-1].Id)
+		list = append(list, found.info(found.id))
+		if len(list) == limit {
 			break
 		}
-		resp.Stores = append(resp.Stores, &fga.Store{
-			Id: found.id, Name: found.Name, CreatedAt: timestamppb.New(found.Created), UpdatedAt: timestamppb.New(found.Updated),
-		})
 	}
-	return resp, nil
+	return list, nil
 }
 
 // storesAfter yields the ids and documents of the stores after an id.

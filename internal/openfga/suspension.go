@@ -179,7 +179,7 @@ func (s *Service) EndSuspension(ctx context.Context, id string) (ended *pembav1.
 	if s == nil {
 		return nil, errNoStores
 	}
-	err = s.update(ctx, id, func(v *view) error {
+	err = s.update(ctx, id, func(v *View) error {
 		ended = v.describeSuspension()
 		if ended == nil {
 			return nil

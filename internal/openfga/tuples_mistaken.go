@@ -12,7 +12,7 @@ import (
 
 // checkForgottenRelation refuses to delete team:hr where that matches nothing, the model
 // does not allow it, and team:hr#member would stay.
-func (v *view) checkForgottenRelation(ctx context.Context, f store.Filter) error {
+func (v *View) checkForgottenRelation(ctx context.Context, f store.Filter) error {
 	if f.Subject == nil || f.Subject.Relation == nil || *f.Subject.Relation != "" {
 		return nil
 	}
@@ -35,7 +35,7 @@ func (v *view) checkForgottenRelation(ctx context.Context, f store.Filter) error
 		}
 		if !v.allowsObjects(stays.Resource.Type, stays.Relation, stays.Subject.Type) {
 			plain := v.prefix.Plain(stays)
-			return invalid("the delete matches nothing, and would leave the tuple '%s': specify the user as '%s'", plain, plain.Subject)
+			return Invalid("the delete matches nothing, and would leave the tuple '%s': specify the user as '%s'", plain, plain.Subject)
 		}
 	}
 	return nil
@@ -44,7 +44,7 @@ func (v *view) checkForgottenRelation(ctx context.Context, f store.Filter) error
 // remainingUsersets returns the usersets of a filter's user, such as team:hr#member for team:hr, that
 // have tuples which the filter would otherwise match. A new team of that name would inherit them.
 // Tuples that match one of the other filters do not count.
-func (v *view) remainingUsersets(ctx context.Context, f store.Filter, models []*schema.Schema, others ...store.Filter) (usersets []string, _ error) {
+func (v *View) remainingUsersets(ctx context.Context, f store.Filter, models []*schema.Schema, others ...store.Filter) (usersets []string, _ error) {
 	if !omitsUsersets(f) {
 		return nil, nil
 	}
@@ -87,7 +87,7 @@ func usersetRelations(models []*schema.Schema, typeName string) []string {
 
 // allowsObjects reports whether a relation takes subjects of a type without a relation. The names
 // are stored ones.
-func (v *view) allowsObjects(resourceType, relation, subjectType string) bool {
+func (v *View) allowsObjects(resourceType, relation, subjectType string) bool {
 	r := v.model.Schema.Relation(v.sharedType(resourceType), relation)
 	subjectType = v.sharedType(subjectType)
 	return r != nil && slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return a.Type.Name == subjectType && a.Relation == nil })

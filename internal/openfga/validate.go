@@ -2,7 +2,6 @@ package openfga
 
 import (
 	"fmt"
-	"strings"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc/codes"
@@ -25,7 +24,7 @@ func Validate(request interface{ Validate() error }) error {
 		}
 	}
 	if err := validateWithoutTupleLimit(request); err != nil {
-		return refuse(codes.InvalidArgument, "%v", err)
+		return Refuse(codes.InvalidArgument, "%v", err)
 	}
 	return nil
 }
@@ -33,7 +32,7 @@ func Validate(request interface{ Validate() error }) error {
 // generatedTupleLimit is the number of contextual tuples that the definitions of the requests allow.
 const generatedTupleLimit = 100
 
-// validateWithoutTupleLimit leaves the number of contextual tuples to checkContextualCount. It hides
+// validateWithoutTupleLimit leaves the number of contextual tuples to CheckContextualCount. It hides
 // the further tuples from the generated rules, and validates them separately.
 func validateWithoutTupleLimit(request interface{ Validate() error }) error {
 	for _, list := range contextualLists(request) {
@@ -73,14 +72,15 @@ func contextualLists(request any) (lists []*[]*fga.TupleKey) {
 	return lists
 }
 
-func (s *Service) checkContextualCount(tuples []*fga.TupleKey) error {
+// CheckContextualCount applies the limit on the contextual tuples of a query.
+func (s *Service) CheckContextualCount(tuples []*fga.TupleKey) error {
 	if limit := s.config.MaxContextualTuples; len(tuples) > limit {
-		return reason.MarkOversize(refuse(codes.InvalidArgument, "the query has %d contextual tuples; at most %d are allowed (--max-contextual-relationships)", len(tuples), limit))
+		return reason.MarkOversize(Refuse(codes.InvalidArgument, "the query has %d contextual tuples; at most %d are allowed (--max-contextual-relationships)", len(tuples), limit))
 	}
 	return nil
 }
 
-func plainQuery(r query) bool {
+func plainQuery(r Query) bool {
 	return IsID(r.GetStoreId()) && (r.GetAuthorizationModelId() == "" || IsID(r.GetAuthorizationModelId())) &&
 		fga.ConsistencyPreference_name[int32(r.GetConsistency())] != ""
 }
@@ -144,26 +144,4 @@ func IsID(text string) bool {
 		}
 	}
 	return len(text) == 26
-}
-
-// brokenRule returns the code and the message that an error of Validate has over HTTP. It
-// arrives there as text, whose last cause names the field.
-func brokenRule(message string) (code, string) {
-	const cause = " | caused by: "
-	if i := strings.LastIndex(message, cause); i >= 0 {
-		message = message[i+len(cause):]
-	}
-	_, rule, _ := strings.Cut(message, ".")
-	for start, c := range map[string]fga.ErrorCode{
-		"TupleKey: value is required":                  fga.ErrorCode_tuple_key_value_not_specified,
-		"TypeDefinitions: value must contain at least": fga.ErrorCode_type_definitions_too_few_items,
-		"Type: value does not match":                   fga.ErrorCode_type_invalid_pattern,
-		"PageSize: value must be":                      fga.ErrorCode_page_size_invalid,
-		"Assertions: value must contain no more":       fga.ErrorCode_assertions_too_many_items,
-	} {
-		if strings.HasPrefix(rule, start) {
-			return code(c), message
-		}
-	}
-	return code(fga.ErrorCode_validation_error), message
 }

@@ -21,12 +21,12 @@ import (
 
 // The headers of requests and responses, over gRPC and HTTP alike.
 const (
-	headerStore   = "openfga-store-id"
-	headerModel   = "openfga-authorization-model-id"
-	headerRequest = "x-request-id"
+	HeaderStore = "openfga-store-id"
+	HeaderModel = "openfga-authorization-model-id"
 )
 
-func header(ctx context.Context, key string) string {
+// Header returns the first value of a header of the request, or "".
+func Header(ctx context.Context, key string) string {
 	if values := headers.Values(ctx, key); len(values) > 0 {
 		return values[0]
 	}
@@ -44,49 +44,50 @@ type knownStore struct {
 	recentModels atomic.Pointer[[]string] // see recentModelIDs
 }
 
-// view is what one call reads: a store at a revision, and a model if the call needs one. It
+// View is what one call reads: a store at a revision, and a model if the call needs one. It
 // must be closed.
-type view struct {
+type View struct {
 	*knownStore
 	service *Service
 	snap    *replica.Snapshot
-	model   *fgamodel.Model // with sharedPrefix
+	model   *fgamodel.Model // with SharedPrefix
 	written string          // the token of what the call wrote
 	exact   bool            // the request named the revision
 
-	idempotencyKey string // of what the view commits; set only while once calls its write
+	idempotencyKey string // of what the view commits; set only while Once calls its write
 
 	excluding   func() map[effect.Kind]bool  // of model; useModel sets both
 	refuseStale func(*schema.Relation) error // see guardStale; usually nil
 }
 
-// scope says what to open.
-type scope struct {
-	store     string
-	withModel bool
-	model     string       // "" for the newest
-	mode      replica.Mode // see Host.Snapshot
+// Scope says what to open.
+type Scope struct {
+	Store     string
+	WithModel bool
+	Model     string       // "" for the newest
+	Mode      replica.Mode // see Host.Snapshot
 }
 
-// query is a request that is answered by a model.
-type query interface {
+// Query is a request that is answered by a model.
+type Query interface {
 	GetStoreId() string
 	GetAuthorizationModelId() string
 	GetConsistency() fga.ConsistencyPreference
 }
 
-func (s *Service) openQuery(ctx context.Context, r query) (*view, error) {
-	return s.openAt(ctx, scope{r.GetStoreId(), true, r.GetAuthorizationModelId(), s.readMode(ctx, r.GetConsistency())}, "", s.openAnswering)
+// OpenQuery opens the store and the model of a query, at the revision that it asks for.
+func (s *Service) OpenQuery(ctx context.Context, r Query) (*View, error) {
+	return s.OpenAt(ctx, Scope{r.GetStoreId(), true, r.GetAuthorizationModelId(), s.ReadMode(ctx, r.GetConsistency())}, "", s.openAnswering)
 }
 
-// readMode returns the mode of a query. By default it sees every acknowledged write, because
+// ReadMode returns the mode of a query. By default it sees every acknowledged write, because
 // OpenFGA's servers share one database. Pemba-At-Least counts as a preference.
-func (s *Service) readMode(ctx context.Context, p fga.ConsistencyPreference) replica.Mode {
+func (s *Service) ReadMode(ctx context.Context, p fga.ConsistencyPreference) replica.Mode {
 	switch p {
 	case fga.ConsistencyPreference_MINIMIZE_LATENCY:
 		return replica.MinimizeLatency
 	case fga.ConsistencyPreference_UNSPECIFIED:
-		if s.config.LocalReads || header(ctx, headers.AtLeast) != "" {
+		if s.config.LocalReads || Header(ctx, headers.AtLeast) != "" {
 			return replica.MinimizeLatency
 		}
 		return replica.Acknowledged
@@ -97,48 +98,65 @@ func (s *Service) readMode(ctx context.Context, p fga.ConsistencyPreference) rep
 	return replica.FullyConsistent
 }
 
-// readStore is for reads whose clients cannot ask for consistency.
-func (s *Service) readStore(ctx context.Context, id string) (*view, error) {
-	return s.openCurrent(ctx, scope{store: id, mode: replica.Acknowledged})
+// ReadStore is for reads whose clients cannot ask for consistency.
+func (s *Service) ReadStore(ctx context.Context, id string) (*View, error) {
+	return s.OpenCurrent(ctx, Scope{Store: id, Mode: replica.Acknowledged})
 }
 
-// openStore and openModel are for writes, which are planned on all that is committed.
-func (s *Service) openStore(ctx context.Context, id string) (*view, error) {
-	return s.openCurrent(ctx, scope{store: id, mode: replica.FullyConsistent})
+// openStore is for writes, which are planned on all that is committed.
+func (s *Service) openStore(ctx context.Context, id string) (*View, error) {
+	return s.OpenCurrent(ctx, Scope{Store: id, Mode: replica.FullyConsistent})
 }
 
-func (s *Service) openModel(ctx context.Context, storeID, modelID string) (*view, error) {
-	return s.openCurrent(ctx, scope{storeID, true, modelID, replica.FullyConsistent})
+// OpenModel is openStore with a model, or for "" the newest.
+func (s *Service) OpenModel(ctx context.Context, storeID, modelID string) (*View, error) {
+	return s.OpenCurrent(ctx, Scope{storeID, true, modelID, replica.FullyConsistent})
 }
 
-// openCurrent opens the present state. See openAt for the calls that can use an earlier one.
-func (s *Service) openCurrent(ctx context.Context, want scope) (*view, error) {
-	snap, err := s.host.Snapshot(ctx, want.mode, header(ctx, headers.AtLeast))
+// OpenCurrent opens the present state. See OpenAt for the calls that can use an earlier one.
+func (s *Service) OpenCurrent(ctx context.Context, want Scope) (*View, error) {
+	snap, err := s.host.Snapshot(ctx, want.Mode, Header(ctx, headers.AtLeast))
 	if err != nil {
 		return nil, err
 	}
-	v := &view{service: s, snap: snap}
-	if v.knownStore, err = s.findStore(snap.Snapshot, want.store); err == nil && want.withModel {
-		err = v.useModel(ctx, cmp.Or(want.model, v.Newest))
+	v := &View{service: s, snap: snap}
+	if v.knownStore, err = s.findStore(snap.Snapshot, want.Store); err == nil && want.WithModel {
+		err = v.useModel(ctx, cmp.Or(want.Model, v.Newest))
 	}
 	if err == nil {
 		return v, nil
 	}
 	snap.Close()
-	if want.mode == replica.MinimizeLatency && isNotFound(err) { // it may have been created a moment ago, on another node
-		want.mode = replica.Acknowledged
-		return s.openCurrent(ctx, want)
+	if want.Mode == replica.MinimizeLatency && IsNotFound(err) { // it may have been created a moment ago, on another node
+		want.Mode = replica.Acknowledged
+		return s.OpenCurrent(ctx, want)
 	}
 	return nil, err
 }
 
-// close sets the headers of the response, and releases the snapshot.
-func (v *view) close(ctx context.Context) {
-	v.setHeaders(ctx)
+// Model returns the model with the names of SharedPrefix, or nil if the view has none.
+func (v *View) Model() *fgamodel.Model { return v.model }
+
+// Snapshot returns the revision. Its tuples have the names of Prefix.
+func (v *View) Snapshot() *replica.Snapshot { return v.snap }
+
+// Prefix begins the stored names of the store's types.
+func (v *View) Prefix() fgamodel.Prefix { return v.prefix }
+
+// ChangesKey returns the name of the log of the store's tuples.
+func (v *View) ChangesKey() string { return v.Space.changes() }
+
+// CountTuples returns the number of the store's tuples.
+func (v *View) CountTuples() int64 { return v.snap.CountTuples(v.Space.namespace()) }
+
+// Close sets the headers of the response, and releases the snapshot.
+func (v *View) Close(ctx context.Context) {
+	v.SetHeaders(ctx)
 	v.snap.Close()
 }
 
-func (v *view) setHeaders(ctx context.Context) {
+// SetHeaders sets the headers that OpenFGA's responses have.
+func (v *View) SetHeaders(ctx context.Context) {
 	token := v.written
 	modelID := ""
 	if token == "" {
@@ -154,7 +172,7 @@ func (v *view) setHeaders(ctx context.Context) {
 	v.service.host.SetHeader(ctx, md)
 }
 
-func (v *view) revisionNumber() string { return strconv.FormatUint(uint64(v.snap.Revision()), 10) }
+func (v *View) revisionNumber() string { return strconv.FormatUint(uint64(v.snap.Revision()), 10) }
 
 func (s *Service) setHeaders(ctx context.Context, storeID, modelID, token string) {
 	s.host.SetHeader(ctx, responseHeaders(storeID, modelID, token))
@@ -163,7 +181,7 @@ func (s *Service) setHeaders(ctx context.Context, storeID, modelID, token string
 func responseHeaders(storeID, modelID, token string) metadata.MD {
 	values := []string{storeID, modelID, token}
 	md := make(metadata.MD, len(values)+2)
-	for i, key := range [...]string{headerStore, headerModel, headers.ZedToken} {
+	for i, key := range [...]string{HeaderStore, HeaderModel, headers.ZedToken} {
 		if values[i] != "" {
 			md[key] = values[i : i+1 : i+1]
 		}
@@ -177,7 +195,7 @@ func (s *Service) findStore(snap *store.Snapshot, id string) (*knownStore, error
 		return cached, nil
 	}
 	if !IsID(id) {
-		return nil, invalid("the store id %.40q is not a ULID", id)
+		return nil, Invalid("the store id %.40q is not a ULID", id)
 	}
 	known := &knownStore{id: id, key: StoresPrefix + id, seen: snap.Revision()}
 	var err error
@@ -197,8 +215,8 @@ func (s *Service) findStore(snap *store.Snapshot, id string) (*knownStore, error
 	return known, nil
 }
 
-// readModel returns a model as it was written. The id is "" in a store that has none.
-func (v *view) readModel(ctx context.Context, id string) (*fga.AuthorizationModel, error) {
+// ReadModel returns a model as it was written. The id is "" in a store that has none.
+func (v *View) ReadModel(ctx context.Context, id string) (*fga.AuthorizationModel, error) {
 	encoded, err := v.encodedModel(ctx, id)
 	if err != nil {
 		return nil, err
@@ -207,28 +225,28 @@ func (v *view) readModel(ctx context.Context, id string) (*fga.AuthorizationMode
 	return source, proto.Unmarshal(encoded, source)
 }
 
-func (v *view) encodedModel(ctx context.Context, id string) ([]byte, error) {
+func (v *View) encodedModel(ctx context.Context, id string) ([]byte, error) {
 	if id == "" {
-		return nil, refuse(fga.ErrorCode_latest_authorization_model_not_found, "No authorization models found for store '%s': write one first", v.id)
+		return nil, Refuse(fga.ErrorCode_latest_authorization_model_not_found, "No authorization models found for store '%s': write one first", v.id)
 	}
 	if !IsID(id) {
-		return nil, invalid("the model id %.40q is not a ULID", id)
+		return nil, Invalid("the model id %.40q is not a ULID", id)
 	}
 	encoded, err := readParts(ctx, v.snap.Snapshot, v.Space.model(id))
 	if len(encoded) == 0 && err == nil {
-		err = refuse(fga.ErrorCode_authorization_model_not_found, "Authorization Model '%s' not found in store '%s'", id, v.id)
+		err = Refuse(fga.ErrorCode_authorization_model_not_found, "Authorization Model '%s' not found in store '%s'", id, v.id)
 	}
 	return encoded, err
 }
 
 // propose is commit for every writer but an import.
-func (v *view) propose(ctx context.Context, tx *store.Transaction) (replica.Result, error) {
+func (v *View) propose(ctx context.Context, tx *store.Transaction) (replica.Result, error) {
 	result, err := v.proposeTuples(ctx, tx)
 	return result, v.refusedTuples(err)
 }
 
 // proposeTuples is propose, but returns a *store.TupleError as it is.
-func (v *view) proposeTuples(ctx context.Context, tx *store.Transaction) (replica.Result, error) {
+func (v *View) proposeTuples(ctx context.Context, tx *store.Transaction) (replica.Result, error) {
 	if v.Mirror && len(tx.Tuples) > 0 {
 		if err := v.service.endMirror(ctx, v.id); err != nil {
 			return replica.Result{}, err
@@ -238,21 +256,21 @@ func (v *view) proposeTuples(ctx context.Context, tx *store.Transaction) (replic
 }
 
 // commit is submit with OpenFGA's errors for tuples.
-func (v *view) commit(ctx context.Context, tx *store.Transaction) (replica.Result, error) {
+func (v *View) commit(ctx context.Context, tx *store.Transaction) (replica.Result, error) {
 	result, err := v.submit(ctx, tx)
 	return result, v.refusedTuples(err)
 }
 
-func (v *view) refusedTuples(err error) error {
+func (v *View) refusedTuples(err error) error {
 	if e, ok := errors.AsType[*store.TupleError](err); ok {
-		return refusedTuple(v.keyOf(e.Relationship), e.Fault)
+		return RefusedTuple(v.KeyOf(e.Relationship), e.Fault)
 	}
 	return err
 }
 
 // submit writes a transaction, unless the store has been deleted meanwhile. It amends tx in place,
 // because copies of a transaction would make each write grow its stack.
-func (v *view) submit(ctx context.Context, tx *store.Transaction) (replica.Result, error) {
+func (v *View) submit(ctx context.Context, tx *store.Transaction) (replica.Result, error) {
 	tx.DocumentPreconditions = append([]store.DocumentPrecondition{{Key: v.Space.alive(), Version: v.alive}}, tx.DocumentPreconditions...)
 	tx.TupleLog = v.Space.changes()
 	result, err := v.service.host.Propose(ctx, *tx, v.idempotencyKey)
@@ -271,14 +289,14 @@ func isConflict(err error) bool {
 
 // update calls change with the newest state of a store, and again whenever another writer was
 // faster.
-func (s *Service) update(ctx context.Context, id string, change func(*view) error) error {
+func (s *Service) update(ctx context.Context, id string, change func(*View) error) error {
 	for {
 		v, err := s.openStore(ctx, id)
 		if err != nil {
 			return err
 		}
 		if err = change(v); !isConflict(err) {
-			v.close(ctx)
+			v.Close(ctx)
 			return err
 		}
 		v.snap.Close()
@@ -286,7 +304,7 @@ func (s *Service) update(ctx context.Context, id string, change func(*view) erro
 }
 
 // save writes the document of the store together with others.
-func (v *view) save(ctx context.Context, doc storeDocument, others ...store.DocumentUpdate) error {
+func (v *View) save(ctx context.Context, doc storeDocument, others ...store.DocumentUpdate) error {
 	update, err := put(v.key, doc, v.version)
 	if err == nil {
 		_, err = v.propose(ctx, &store.Transaction{Documents: append(others, update)})

@@ -12,9 +12,9 @@ import (
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
-// openAt opens the state that headers.At or a field of the request names. If there is none, it
+// OpenAt opens the state that headers.At or a field of the request names. If there is none, it
 // calls current.
-func (s *Service) openAt(ctx context.Context, want scope, field string, current func(context.Context, scope) (*view, error)) (*view, error) {
+func (s *Service) OpenAt(ctx context.Context, want Scope, field string, current func(context.Context, Scope) (*View, error)) (*View, error) {
 	at := headers.Values(ctx, headers.At)
 	if field != "" {
 		at = append(slices.Clip(at), field)
@@ -22,8 +22,8 @@ func (s *Service) openAt(ctx context.Context, want scope, field string, current 
 	if len(at) == 0 {
 		return current(ctx, want)
 	}
-	if len(at) > 1 || header(ctx, headers.AtLeast) != "" {
-		return nil, invalid("the request names more than one revision: send Pemba-At once, and without Pemba-At-Least")
+	if len(at) > 1 || Header(ctx, headers.AtLeast) != "" {
+		return nil, Invalid("the request names more than one revision: send Pemba-At once, and without Pemba-At-Least")
 	}
 	token, err := s.tokenAt(ctx, at[0])
 	if err != nil {
@@ -33,9 +33,9 @@ func (s *Service) openAt(ctx context.Context, want scope, field string, current 
 	if err != nil {
 		return nil, err
 	}
-	v, err := s.viewAt(ctx, snap, want.store, want.model)
-	if err == nil && want.withModel && v.model == nil {
-		err = refuse(fga.ErrorCode_latest_authorization_model_not_found, "No authorization models found for store '%s' at revision %d", v.id, snap.Revision())
+	v, err := s.viewAt(ctx, snap, want.Store, want.Model)
+	if err == nil && want.WithModel && v.model == nil {
+		err = Refuse(fga.ErrorCode_latest_authorization_model_not_found, "No authorization models found for store '%s' at revision %d", v.id, snap.Revision())
 	}
 	if err != nil {
 		snap.Close()
@@ -50,7 +50,7 @@ func (s *Service) openAt(ctx context.Context, want scope, field string, current 
 func (s *Service) tokenAt(ctx context.Context, text string) (string, error) {
 	m, err := timeparse.Parse(text)
 	if err != nil {
-		return "", invalid("Pemba-At %.100q: %v", text, err)
+		return "", Invalid("Pemba-At %.100q: %v", text, err)
 	}
 	now := s.config.Now()
 	if at, ok := m.At(now); ok {
@@ -65,7 +65,7 @@ func (s *Service) tokenAt(ctx context.Context, text string) (string, error) {
 	}
 	defer head.Close()
 	if store.Revision(m.Revision) > head.Revision() {
-		return "", invalid("revision %d does not exist yet; the newest is %d", m.Revision, head.Revision())
+		return "", Invalid("revision %d does not exist yet; the newest is %d", m.Revision, head.Revision())
 	}
 	return s.config.Replica.Token(store.Revision(m.Revision)), nil
 }

@@ -28,7 +28,7 @@ import (
 type Writer struct {
 	State *State // without a model
 
-	opened   view  // without a snapshot; its model validates tuples
+	opened   View  // without a snapshot; its model validates tuples
 	modelErr error // why it has no model
 	pending  *pendingModel
 
@@ -43,7 +43,7 @@ type Writer struct {
 }
 
 // ErrNewModel means that the store has a model that the plan did not consider.
-var ErrNewModel = refuse(codes.Aborted, "the store got a different model during the change; repeat the call")
+var ErrNewModel = Refuse(codes.Aborted, "the store got a different model during the change; repeat the call")
 
 // OpenWriter opens a store at the revision of snap. An empty modelID selects the newest. s is nil if
 // OpenFGA's API is off.
@@ -55,14 +55,14 @@ func (s *Service) OpenWriter(ctx context.Context, snap *replica.Snapshot, id, mo
 	if err != nil {
 		return nil, err
 	}
-	v := view{knownStore: known, service: s, snap: snap}
+	v := View{knownStore: known, service: s, snap: snap}
 	modelErr := v.useModel(ctx, cmp.Or(modelID, v.Newest)) // a delete needs none
 	v.snap = nil
 	return &Writer{State: v.stateWith(nil), opened: v, modelErr: modelErr, newest: v.Newest, written: snap.Token(), defined: map[effect.Kind]bool{}}, nil
 }
 
 // at returns the store as it was opened, with the tuples of a snapshot.
-func (w *Writer) at(snap *replica.Snapshot) *view {
+func (w *Writer) at(snap *replica.Snapshot) *View {
 	v := w.opened
 	v.snap = snap
 	return &v
@@ -106,14 +106,14 @@ func (w *Writer) Token() string { return w.written }
 func (w *Writer) SetHeaders(ctx context.Context, token string) {
 	v := w.opened
 	v.written = token
-	v.setHeaders(ctx)
+	v.SetHeaders(ctx)
 }
 
 // Commit writes a transaction whose updates are tuples with stored names. A refused attempt uses up an
 // idempotency key, so with one, it returns a *store.OvertakenError instead of trying again.
 func (w *Writer) Commit(ctx context.Context, tx store.Transaction, key string) (result replica.Result, _ error) {
 	compareAll := key != ""
-	err := w.update(ctx, func(v *view) (err error) {
+	err := w.update(ctx, func(v *View) (err error) {
 		v.idempotencyKey = key
 		result, err = w.propose(ctx, v, tx, compareAll)
 		refused, ok := errors.AsType[*store.TupleError](err)
@@ -121,7 +121,7 @@ func (w *Writer) Commit(ctx context.Context, tx store.Transaction, key string) (
 		case ok && refused.Fault == store.TupleExists:
 			return &store.AlreadyExistsError{Relationship: w.State.Plain(refused.Relationship)}
 		case ok && refused.Fault != store.TupleDiffers:
-			return refusedTuple(v.keyOf(refused.Relationship), refused.Fault)
+			return RefusedTuple(v.KeyOf(refused.Relationship), refused.Fault)
 		case !ok && !v.isOutdated(err):
 			return err
 		case key != "":
@@ -136,18 +136,18 @@ func (w *Writer) Commit(ctx context.Context, tx store.Transaction, key string) (
 var errStoreChanged = errors.New("the store has changed since it was read")
 
 // isOutdated reports whether a transaction was refused because the store's own document has changed.
-func (v *view) isOutdated(err error) bool {
+func (v *View) isOutdated(err error) bool {
 	conflict, ok := errors.AsType[*store.DocumentVersionError](err)
 	return ok && conflict.Key == v.key
 }
 
 // update calls change until no other writer was faster. What it commits is conditional on the store's
 // document, so this node's state suffices for the first attempt.
-func (w *Writer) update(ctx context.Context, change func(*view) error) error {
+func (w *Writer) update(ctx context.Context, change func(*View) error) error {
 	s := w.opened.service
 	snap, err := s.config.Replica.AnyClock().SnapshotAt(s.config.Replica.Head())
 	for ; err == nil; snap, err = s.host.Snapshot(ctx, replica.FullyConsistent, "") {
-		v := &view{service: s, snap: snap}
+		v := &View{service: s, snap: snap}
 		v.knownStore, err = s.findStore(snap.Snapshot, w.State.ID)
 		if err == nil && v.Space != w.opened.Space {
 			err = storeNotFound(w.State.ID)
@@ -164,7 +164,7 @@ func (w *Writer) update(ctx context.Context, change func(*view) error) error {
 	return err
 }
 
-func (w *Writer) propose(ctx context.Context, v *view, tx store.Transaction, compareAll bool) (replica.Result, error) {
+func (w *Writer) propose(ctx context.Context, v *View, tx store.Transaction, compareAll bool) (replica.Result, error) {
 	if w.suspension != "" && v.Suspended != w.suspension {
 		return replica.Result{}, reason.OrderRefusal("the suspension that this change requires has been ended; repeat the change with --suspend")
 	}
@@ -188,7 +188,7 @@ func (w *Writer) propose(ctx context.Context, v *view, tx store.Transaction, com
 
 // checkModels accepts a new model that the plan has considered, because some applications write theirs
 // at every start. A source's tuples must also fit the newest, so an earlier one does not suffice there.
-func (w *Writer) checkModels(ctx context.Context, v *view, tx *store.Transaction) error {
+func (w *Writer) checkModels(ctx context.Context, v *View, tx *store.Transaction) error {
 	if v.Newest == w.newest {
 		return nil
 	}
@@ -226,7 +226,7 @@ func isRound(tx *store.Transaction) bool {
 // asTuples converts updates, of which the last for each tuple counts. A touch is a write that skips an
 // equal tuple, unless mayDiffer selects it and the stored condition differs. As in OpenFGA, ReadChanges
 // shows the deletes first.
-func (v *view) asTuples(updates []store.Update, mayDiffer func(*engine.Relationship) bool) ([]store.TupleUpdate, error) {
+func (v *View) asTuples(updates []store.Update, mayDiffer func(*engine.Relationship) bool) ([]store.TupleUpdate, error) {
 	updates = lastOfEach(updates)
 	room := v.service.config.Replica.MaxAtomic() - len(updates)
 	var deletes []store.TupleUpdate
@@ -278,7 +278,7 @@ func lastOfEach(updates []store.Update) []store.Update {
 }
 
 // differs reports whether a tuple is stored with another condition.
-func (v *view) differs(r *engine.Relationship) (bool, error) {
+func (v *View) differs(r *engine.Relationship) (bool, error) {
 	stored, exists, err := v.snap.Find(r.Resource, r.Relation, r.Subject)
 	return exists && !sameCondition(stored, r.Trait), err
 }
@@ -293,15 +293,15 @@ func sameCondition(a, b *engine.Trait) bool {
 // Suspend is for a change that has no safe order. It stops the store from answering if the caller has
 // asked for that, and otherwise fails with the refusal. what identifies the change. A dry run only fails.
 func (w *Writer) Suspend(ctx context.Context, what string, refusal error, dryRun bool) error {
-	if w.newest == "" || header(ctx, headers.Unordered) == "true" { // a store without a model answers nothing
+	if w.newest == "" || Header(ctx, headers.Unordered) == "true" { // a store without a model answers nothing
 		return nil
 	}
 	text := suspensionBy(what)
-	return w.update(ctx, func(v *view) error {
+	return w.update(ctx, func(v *View) error {
 		if d := v.describeSuspension(); d != nil && v.Suspended != text {
 			return reason.OrderRefusal("%v; it cannot suspend the store, as %s: %s", refusal, d.Description, d.Remedy)
 		}
-		if header(ctx, headers.Suspend) != "true" {
+		if Header(ctx, headers.Suspend) != "true" {
 			return reason.OrderRefusal("%v. With --suspend (the header %s: true), checks in the store fail until the change is complete", refusal, headers.Suspend)
 		}
 		if dryRun {
@@ -325,7 +325,7 @@ func (w *Writer) RefuseOtherSuspension(what string) error {
 // Resume ends the suspension by this change, which is complete, or by an interrupted attempt at it.
 func (w *Writer) Resume(ctx context.Context, what string) error {
 	w.suspension = ""
-	return w.update(ctx, func(v *view) error {
+	return w.update(ctx, func(v *View) error {
 		doc := v.storeDocument
 		if doc.Suspended != suspensionBy(what) {
 			return nil

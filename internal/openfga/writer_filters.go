@@ -25,12 +25,12 @@ const MaxReplaceFilters = 1000
 func (w *Writer) ToReplaceFilters(ctx context.Context, snap *replica.Snapshot, given []*pembav1.TupleFilter) (all []store.Filter, _ error) {
 	v := w.at(snap)
 	if len(given) == 0 || len(given) > MaxReplaceFilters {
-		return nil, invalid("the request has %d filters; specify 1 to %d", len(given), MaxReplaceFilters)
+		return nil, Invalid("the request has %d filters; specify 1 to %d", len(given), MaxReplaceFilters)
 	}
 	for i, f := range given {
 		filters, err := v.replaceFilter(f)
 		if err != nil {
-			return nil, invalid("filters[%d]: %v", i, err)
+			return nil, Invalid("filters[%d]: %v", i, err)
 		}
 		if err := v.checkDefined(ctx, filters[0]); err != nil {
 			return nil, err
@@ -42,7 +42,7 @@ func (w *Writer) ToReplaceFilters(ctx context.Context, snap *replica.Snapshot, g
 
 // ToDeleteFilter converts the filter of DeleteTuples.
 func (w *Writer) ToDeleteFilter(r *pembav1.DeleteTuplesRequest) (store.Filter, error) {
-	return w.opened.filter(r)
+	return w.opened.Filter(r)
 }
 
 // Everywhere returns the filters that select an object as object, as user and in its usersets.
@@ -54,7 +54,7 @@ func (w *Writer) Everywhere(ctx context.Context, snap *replica.Snapshot, o engin
 }
 
 // replaceFilter is stricter than the filter of Read, in which an empty part matches everything.
-func (v *view) replaceFilter(f *pembav1.TupleFilter) ([]store.Filter, error) {
+func (v *View) replaceFilter(f *pembav1.TupleFilter) ([]store.Filter, error) {
 	for field, value := range f.ProtoReflect().Range {
 		if value.String() == "" || strings.HasSuffix(value.String(), ":") {
 			return nil, fmt.Errorf("%s is %.300q, but neither a field nor an id may be empty", field.Name(), value.String())
@@ -81,11 +81,11 @@ func (v *view) replaceFilter(f *pembav1.TupleFilter) ([]store.Filter, error) {
 	if f.UserType != nil {
 		key.User = f.GetUserType() + ":"
 	}
-	filter, err := v.filter(key)
+	filter, err := v.Filter(key)
 	return []store.Filter{filter}, err
 }
 
-func (v *view) everywhere(f *pembav1.TupleFilter) ([]store.Filter, error) {
+func (v *View) everywhere(f *pembav1.TupleFilter) ([]store.Filter, error) {
 	if !proto.Equal(f, &pembav1.TupleFilter{Everywhere: f.Everywhere}) {
 		return nil, errors.New("everywhere cannot be combined with other fields")
 	}
@@ -103,7 +103,7 @@ func (v *view) everywhere(f *pembav1.TupleFilter) ([]store.Filter, error) {
 
 // checkDefined refuses a misspelled filter, which would leave the tuples that it was meant to revoke.
 // Every model counts, so that the tuples of an older one can be deleted.
-func (v *view) checkDefined(ctx context.Context, f store.Filter) error {
+func (v *View) checkDefined(ctx context.Context, f store.Filter) error {
 	name := v.undefinedName(v.model.Schema, f)
 	if name == "" {
 		return nil
@@ -115,13 +115,13 @@ func (v *view) checkDefined(ctx context.Context, f store.Filter) error {
 	}
 	if name == f.Relation {
 		name = v.prefix.Plain(engine.Relationship{Relation: name}).Relation
-		return invalid("the relation '%s' of a filter takes no tuples in any model of the store: it is misspelled or computed", name)
+		return Invalid("the relation '%s' of a filter takes no tuples in any model of the store: it is misspelled or computed", name)
 	}
-	return invalid("a filter can match no tuple in any model of the store: check the name '%.300s'", v.prefix.Type(name))
+	return Invalid("a filter can match no tuple in any model of the store: check the name '%.300s'", v.prefix.Type(name))
 }
 
 // undefinedName returns a name of a filter that a shared model lacks, or "".
-func (v *view) undefinedName(s *schema.Schema, f store.Filter) string {
+func (v *View) undefinedName(s *schema.Schema, f store.Filter) string {
 	resourceType := v.sharedType(f.ResourceType)
 	isFiltered := func(r *schema.Relation) bool {
 		return r.Name == f.Relation && (resourceType == "" || resourceType == r.Type.Name)

@@ -27,9 +27,9 @@ func (w *Writer) ToUpdate(m *v1.RelationshipUpdate) (store.Update, error) {
 	return w.opened.toUpdate(m)
 }
 
-func (v *view) toUpdate(m *v1.RelationshipUpdate) (u store.Update, err error) {
+func (v *View) toUpdate(m *v1.RelationshipUpdate) (u store.Update, err error) {
 	if m.GetRelationship().GetOptionalExpiresAt() != nil {
-		return u, invalid("%v", fgamodel.ErrTupleExpires)
+		return u, Invalid("%v", fgamodel.ErrTupleExpires)
 	}
 	key := keyOfMessage(m.GetRelationship())
 	switch m.GetOperation() {
@@ -41,13 +41,13 @@ func (v *view) toUpdate(m *v1.RelationshipUpdate) (u store.Update, err error) {
 		key.Condition = nil
 		r, err := v.prefix.Relationship(key)
 		if err != nil {
-			return u, invalid("%v", err)
+			return u, Invalid("%v", err)
 		}
 		return store.Update{Op: store.Delete, Relationship: r}, nil
 	default:
-		return u, invalid("the operation must be CREATE, TOUCH or DELETE")
+		return u, Invalid("the operation must be CREATE, TOUCH or DELETE")
 	}
-	u.Relationship, err = v.writable(key)
+	u.Relationship, err = v.Writable(key)
 	return u, err
 }
 
@@ -71,43 +71,43 @@ func keyOfMessage(r *v1.Relationship) *fga.TupleKey {
 func (w *Writer) ToAddition(snap *replica.Snapshot, t *pembav1.Tuple) (store.Update, error) {
 	v := w.at(snap)
 	key := tupleKey(t)
-	r, err := v.writable(key)
+	r, err := v.Writable(key)
 	if err != nil {
 		return store.Update{}, err
 	}
 	differs, err := v.differs(&r)
 	if differs {
-		err = refusedTuple(key, store.TupleDiffers)
+		err = RefusedTuple(key, store.TupleDiffers)
 	}
 	return store.Update{Op: store.Touch, Relationship: r}, err
 }
 
 // IsRefusal reports whether an error of validation blames the input.
-func IsRefusal(err error) bool { return errtype.Is[*refusal](err) }
+func IsRefusal(err error) bool { return errtype.Is[*Refusal](err) }
 
 // ToDesired validates the list of a replacement, and drops its repetitions. The store must have a model.
 func (w *Writer) ToDesired(tuples []*pembav1.DesiredTuple, filters []store.Filter) (updates []store.Update, _ error) {
 	conditions := make(map[engine.Relationship]*engine.Trait, len(tuples))
 	for i, t := range tuples {
 		if t.GetUser() == "" || t.GetRelation() == "" || t.GetObject() == "" {
-			return nil, invalid("tuples[%d] needs a user, a relation and an object; of a result of Read, send the key", i)
+			return nil, Invalid("tuples[%d] needs a user, a relation and an object; of a result of Read, send the key", i)
 		}
 		key := &fga.TupleKey{User: t.GetUser(), Relation: t.GetRelation(), Object: t.GetObject()}
 		if c := t.GetCondition(); c != nil {
 			key.Condition = &fga.RelationshipCondition{Name: c.Name, Context: c.Context}
 		}
-		r, err := w.opened.writable(key)
+		r, err := w.opened.Writable(key)
 		if err != nil {
 			return nil, err
 		}
 		switch earlier, duplicate := conditions[r.Key()]; {
 		case !matchesAny(filters, &r):
-			return nil, invalid("tuples[%d], '%s', matches no filter: remove it, or add a filter for it", i, fgamodel.KeyText(key))
+			return nil, Invalid("tuples[%d], '%s', matches no filter: remove it, or add a filter for it", i, fgamodel.KeyText(key))
 		case !duplicate:
 			conditions[r.Key()] = r.Trait
 			updates = append(updates, store.Update{Op: store.Touch, Relationship: r})
 		case !sameCondition(earlier, r.Trait):
-			return nil, invalid("tuples[%d], '%s', is listed twice with different conditions: keep one", i, fgamodel.KeyText(key))
+			return nil, Invalid("tuples[%d], '%s', is listed twice with different conditions: keep one", i, fgamodel.KeyText(key))
 		}
 	}
 	return updates, nil
@@ -147,7 +147,7 @@ func (w *Writer) CheckFilter(ctx context.Context, snap *replica.Snapshot, f stor
 	return w.at(snap).checkForgottenRelation(ctx, f)
 }
 
-// RemainingUsersets returns the usersets of the filters' users that keep tuples: see view.remainingUsersets.
+// RemainingUsersets returns the usersets of the filters' users that keep tuples: see View.remainingUsersets.
 // It considers the models that the plan has asked for, and otherwise only the one that validates, because
 // a job may replace the tuples of every user, and a store may have hundreds of models.
 func (w *Writer) RemainingUsersets(ctx context.Context, snap *replica.Snapshot, filters []store.Filter) ([]string, error) {

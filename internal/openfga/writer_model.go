@@ -59,7 +59,7 @@ func (w *Writer) CommitModel(ctx context.Context, tx store.Transaction) (result 
 	if err != nil {
 		return result, err
 	}
-	err = w.update(ctx, func(v *view) (err error) {
+	err = w.update(ctx, func(v *View) (err error) {
 		if v.Newest != w.newest { // its id may be greater
 			return ErrNewModel
 		}

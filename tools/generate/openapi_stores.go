@@ -69,7 +69,7 @@ func (t storeTypes) parameters(fields protoreflect.FieldDescriptors, path string
 	return all
 }
 
-// responses follows setStatus in internal/openfga/http.go.
+// responses follows setStatus in internal/service/openfgaapi/http.go.
 func (t storeTypes) responses(m protoreflect.MethodDescriptor) object {
 	all := object{"default": object{"description": "An error.", "schema": reference("openfga.v1.Error")}}
 	switch name := m.Name(); {

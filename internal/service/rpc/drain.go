@@ -23,8 +23,8 @@ func (s *Server) Drain() { s.drain.Do(func() { close(s.draining) }) }
 func (s *Server) Close() {
 	s.Drain()
 	s.handlers.close()
-	if s.openFGA != nil {
-		s.openFGA.Close()
+	if s.backend.Stores != nil {
+		s.backend.Stores.Close()
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
 	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/service/openfgaapi"
 	"github.com/pemba-authz/pemba/internal/service/pembaapi"
 	"github.com/pemba-authz/pemba/internal/store"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -27,7 +28,7 @@ import (
 func (s *Server) registerOpenFGA(r grpc.ServiceRegistrar) {
 	if s.openFGA != nil {
 		fga.RegisterOpenFGAServiceServer(r, s.openFGA)
-		pembav1.RegisterStoreServiceServer(r, storeService{Service: s.openFGA, StoreWrites: pembaapi.NewStoreWrites(s.runner), server: s})
+		pembav1.RegisterStoreServiceServer(r, storeService{StoreTools: openfgaapi.NewStoreTools(s.backend), StoreWrites: pembaapi.NewStoreWrites(s.runner), server: s})
 	}
 }
 
@@ -96,8 +97,8 @@ func (s *Server) withOpenFGACode(ctx context.Context, method string, err error) 
 
 // storeService is pemba.v1.StoreService.
 type storeService struct {
-	pembav1.UnsafeStoreServiceServer // the methods of the usual default would clash with those of Service
-	*openfga.Service
+	pembav1.UnsafeStoreServiceServer // the methods of the usual default would clash with the embedded ones
+	openfgaapi.StoreTools
 	pembaapi.StoreWrites
 	server *Server
 }
@@ -120,7 +121,7 @@ func (s storeService) ExplainCheck(ctx context.Context, r *pembav1.ExplainCheckR
 	if r.Remedies > pembaapi.MaxRemedies {
 		return nil, apiconv.Invalid("remedies is %d; at most %d are allowed", r.Remedies, pembaapi.MaxRemedies)
 	}
-	x, err := s.Explain(ctx, r)
+	x, err := s.server.backend.Stores.Explain(ctx, r)
 	if err != nil {
 		return nil, err
 	}

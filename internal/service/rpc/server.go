@@ -14,6 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend/largechange"
 	"github.com/pemba-authz/pemba/internal/backend/metrics"
 	"github.com/pemba-authz/pemba/internal/openfga"
+	"github.com/pemba-authz/pemba/internal/service/openfgaapi"
 	"github.com/pemba-authz/pemba/internal/service/pembaapi"
 	"github.com/pemba-authz/pemba/internal/service/spicedb"
 )
@@ -33,7 +34,7 @@ type Server struct {
 	runner   *largechange.Runner
 	callers  Callers
 	spiceDB  *spicedb.API
-	openFGA  *openfga.Service // nil if that API is off
+	openFGA  *openfgaapi.API // nil if that API is off
 	handlers streamHandlers
 	gateways gateways
 	bursts   backpressure
@@ -54,13 +55,13 @@ func New(b *backend.Backend, callers Callers, c Config) *Server {
 	s.spiceDB = spicedb.New(b, s.runner)
 	s.bursts.runQueue = runQueueLength
 	if !c.OpenFGAOff {
-		s.openFGA = openfga.New(openfga.Config{
+		b.Stores = openfga.New(openfga.Config{
 			Host: openFGAHost{s}, Replica: b.Replica, Logger: b.Log, Now: b.Clock, Limits: c.OpenFGALimits,
 			Engine: b.Engine, Decisions: b.Decisions, LocalReads: b.LocalReads, MaxContextualTuples: b.Limits.Contextual,
 			MemoryLimit: b.Limits.Memory, Metrics: b.Metrics.Registry, Offline: b.Offline,
 		})
+		s.openFGA = openfgaapi.New(b)
 	}
-	b.Stores = s.openFGA
 	return s
 }
 

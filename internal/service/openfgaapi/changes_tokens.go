@@ -1,4 +1,4 @@
-package openfga
+package openfgaapi
 
 import (
 	"encoding/base64"

@@ -1,4 +1,4 @@
-package openfga
+package openfgaapi
 
 import (
 	"cmp"
@@ -7,6 +7,8 @@ import (
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/pemba-authz/pemba/internal/openfga"
 )
 
 func pageSize(asked *wrapperspb.Int32Value) int { return int(cmp.Or(asked.GetValue(), 50)) }
@@ -17,7 +19,7 @@ func newToken(kind string, parts ...string) string {
 	return base64.URLEncoding.EncodeToString([]byte(kind + " " + strings.Join(parts, " ")))
 }
 
-var errToken = refuse(fga.ErrorCode_invalid_continuation_token, "Invalid continuation token: send the one from the previous page of this list, or none")
+var errToken = openfga.Refuse(fga.ErrorCode_invalid_continuation_token, "Invalid continuation token: send the one from the previous page of this list, or none")
 
 // parseToken returns the n parts of a token, which are empty if there is no token.
 func parseToken(token, kind string, n int) ([]string, error) {

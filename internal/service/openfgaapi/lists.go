@@ -1,8 +1,9 @@
-package openfga
+package openfgaapi
 
 import (
 	"cmp"
 	"context"
+	"errors"
 	"iter"
 	"math"
 	"strconv"
@@ -13,13 +14,15 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/format/fgamodel"
+	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/request/decisionlog"
 )
 
 // objectsRequest asks for objects, at once or as a stream.
 type objectsRequest interface {
-	query
+	openfga.Query
 	GetType() string
 	GetRelation() string
 	GetUser() string
@@ -28,51 +31,51 @@ type objectsRequest interface {
 }
 
 // ListObjects lists the objects of a type to which a user has a relation.
-func (s *Service) ListObjects(ctx context.Context, r *fga.ListObjectsRequest) (*fga.ListObjectsResponse, error) {
-	p, err := s.pageOf(ctx)
+func (a *API) ListObjects(ctx context.Context, r *fga.ListObjectsRequest) (*fga.ListObjectsResponse, error) {
+	p, err := a.pageOf(ctx)
 	if err != nil {
 		return nil, err
 	}
 	resp := &fga.ListObjectsResponse{}
-	return resp, s.listObjects(ctx, r, p, func(id string) error {
+	return resp, a.listObjects(ctx, r, p, func(id string) error {
 		resp.Objects = append(resp.Objects, r.GetType()+":"+id)
 		return nil
 	})
 }
 
 // StreamedListObjects is ListObjects with a message for each object.
-func (s *Service) StreamedListObjects(r *fga.StreamedListObjectsRequest, out fga.OpenFGAService_StreamedListObjectsServer) error {
-	return s.listObjects(out.Context(), r, page{limit: math.MaxInt}, func(id string) error {
+func (a *API) StreamedListObjects(r *fga.StreamedListObjectsRequest, out fga.OpenFGAService_StreamedListObjectsServer) error {
+	return a.listObjects(out.Context(), r, page{limit: math.MaxInt}, func(id string) error {
 		return out.Send(&fga.StreamedListObjectsResponse{Object: r.GetType() + ":" + id})
 	})
 }
 
-func (s *Service) listObjects(ctx context.Context, r objectsRequest, p page, found func(id string) error) error {
-	v, err := s.openQuery(ctx, r)
+func (a *API) listObjects(ctx context.Context, r objectsRequest, p page, found func(id string) error) error {
+	v, err := a.stores.OpenQuery(ctx, r)
 	if err != nil {
 		return err
 	}
-	defer v.snap.Close()
-	v.setHeaders(ctx) // a stream sends them with its first result
-	q, err := v.newQuestion(r.GetRelation(), r.GetContextualTuples().GetTupleKeys(), r.GetContext())
+	defer v.Snapshot().Close()
+	v.SetHeaders(ctx) // a stream sends them with its first result
+	q, err := v.NewQuestion(r.GetRelation(), r.GetContextualTuples().GetTupleKeys(), r.GetContext())
 	if err != nil {
 		return err
 	}
-	q.object.Type, err = v.model.Type(r.GetType(), q.relation)
+	q.Object.Type, err = v.Model().Type(r.GetType(), q.Relation)
 	if err != nil {
 		return unknownName(err)
 	}
-	q.user, err = v.model.User(r.GetUser())
+	q.User, err = v.Model().User(r.GetUser())
 	if err != nil {
-		return invalid("%v", err)
+		return openfga.Invalid("%v", err)
 	}
-	q.where, err = v.where(ctx, r.GetType())
+	q.Where, err = whereOf(ctx, v, r.GetType())
 	if err != nil {
 		return err
 	}
-	return v.list(ctx, &q, "lookup_resources", p, found, func(yield func(result, error) bool) {
-		e := p.engine(v, &q)
-		candidates, err := q.objectCandidates(ctx, e)
+	return a.list(ctx, v, &q, "lookup_resources", p, found, func(yield func(result, error) bool) {
+		e := v.ListEngine(&q, p.limit, p.after)
+		candidates, err := q.ObjectCandidates(ctx, e)
 		if err != nil {
 			yield(result{}, err)
 			return
@@ -86,26 +89,26 @@ func (s *Service) listObjects(ctx context.Context, r objectsRequest, p page, fou
 }
 
 // ListUsers lists the users of one kind that have a relation to an object.
-func (s *Service) ListUsers(ctx context.Context, r *fga.ListUsersRequest) (*fga.ListUsersResponse, error) {
-	p, err := s.pageOf(ctx)
+func (a *API) ListUsers(ctx context.Context, r *fga.ListUsersRequest) (*fga.ListUsersResponse, error) {
+	p, err := a.pageOf(ctx)
 	if err != nil {
 		return nil, err
 	}
-	v, err := s.openQuery(ctx, r)
+	v, err := a.stores.OpenQuery(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	defer v.close(ctx)
-	q, err := v.newQuestion(r.GetRelation(), r.GetContextualTuples(), r.GetContext())
+	defer v.Close(ctx)
+	q, err := v.NewQuestion(r.GetRelation(), r.GetContextualTuples(), r.GetContext())
 	if err != nil {
 		return nil, err
 	}
 	filter := r.GetUserFilters()[0]
-	q.user.Relation = filter.GetRelation()
-	if q.user.Type, err = v.model.Type(filter.GetType(), q.user.Relation); err != nil {
+	q.User.Relation = filter.GetRelation()
+	if q.User.Type, err = v.Model().Type(filter.GetType(), q.User.Relation); err != nil {
 		return nil, unknownName(err)
 	}
-	if q.object, err = v.model.Object(r.GetObject().GetType()+":"+r.GetObject().GetId(), q.relation); err != nil {
+	if q.Object, err = v.Model().Object(r.GetObject().GetType()+":"+r.GetObject().GetId(), q.Relation); err != nil {
 		return nil, unknownName(err)
 	}
 	resp := &fga.ListUsersResponse{}
@@ -113,8 +116,8 @@ func (s *Service) ListUsers(ctx context.Context, r *fga.ListUsersRequest) (*fga.
 		resp.Users = append(resp.Users, userOf(filter, id))
 		return nil
 	}
-	return resp, v.list(ctx, &q, "lookup_subjects", p, found, func(yield func(result, error) bool) {
-		for u, err := range p.engine(v, &q).LookupSubjects(ctx, q.object, q.relation, q.user.Type, q.user.Relation, p.after) {
+	return resp, a.list(ctx, v, &q, "lookup_subjects", p, found, func(yield func(result, error) bool) {
+		for u, err := range v.ListEngine(&q, p.limit, p.after).LookupSubjects(ctx, q.Object, q.Relation, q.User.Type, q.User.Relation, p.after) {
 			if !yield(result{filter.GetType(), u.ID, u.Place(), u.State, u.Missing}, err) {
 				return
 			}
@@ -156,27 +159,14 @@ type page struct {
 	of    string // the question that after belongs to
 }
 
-// engine returns the engine for a list. The limit on results is for one answer with all of them.
-func (p page) engine(v *view, q *question) *engine.Engine {
-	e := v.engine(q)
-	if p.limit > 0 {
-		e.Limits.Candidates = engine.MostSets
-		e.Limits.CandidatesSetting = ""
-	}
-	if p.limit > 0 && p.limit < math.MaxInt {
-		e.Page = engine.PageHint{After: p.after, Size: p.limit + 1} // one more tells whether a page follows
-	}
-	return e
-}
-
-func (s *Service) pageOf(ctx context.Context) (p page, err error) {
-	if text := header(ctx, headers.Limit); text != "" {
-		most := cmp.Or(s.config.Engine.Limits.Candidates, engine.DefaultCandidates)
+func (a *API) pageOf(ctx context.Context) (p page, err error) {
+	if text := openfga.Header(ctx, headers.Limit); text != "" {
+		most := cmp.Or(a.backend.Engine.Limits.Candidates, engine.DefaultCandidates)
 		if p.limit, err = strconv.Atoi(text); err != nil || p.limit < 1 || p.limit > most {
-			return p, invalid("the header Pemba-Limit is %.40q; it must be a number from 1 to %d", text, most)
+			return p, openfga.Invalid("the header Pemba-Limit is %.40q; it must be a number from 1 to %d", text, most)
 		}
 	}
-	after, err := parseToken(header(ctx, headers.Next), "list", 2)
+	after, err := parseToken(openfga.Header(ctx, headers.Next), "list", 2)
 	if err == nil {
 		p.of = after[0]
 		p.after = after[1]
@@ -186,18 +176,18 @@ func (s *Service) pageOf(ctx context.Context) (p page, err error) {
 
 // list calls found for the certain results of a page. If the answer for one is unknown, the
 // list fails, but only after all the others.
-func (v *view) list(ctx context.Context, q *question, call string, p page, found func(id string) error, results iter.Seq2[result, error]) (err error) {
-	asked := v.listName(q)
+func (a *API) list(ctx context.Context, v *openfga.View, q *openfga.Question, call string, p page, found func(id string) error, results iter.Seq2[result, error]) (err error) {
+	asked := v.ListName(q)
 	if p.after != "" && p.of != asked {
 		return errToken
 	}
-	done, err := v.service.host.Work(ctx, true)
+	done, err := a.backend.Work(ctx, true)
 	if err != nil {
 		return err
 	}
 	defer done()
-	record := decisionlog.Record{Time: v.service.config.Decisions.Begin(), Call: call}
-	defer func() { v.decided(ctx, q, record, err) }()
+	record := decisionlog.Record{Time: a.backend.Decisions.Begin(), Call: call}
+	defer func() { v.Decided(ctx, q, record, err) }()
 	var unknown error
 	var last result
 	for r, err := range results {
@@ -205,7 +195,7 @@ func (v *view) list(ctx context.Context, q *question, call string, p page, found
 		case p.limit > 0 && record.Results == p.limit && last.place == last.id:
 			return cmp.Or(unknown, grpc.SetHeader(ctx, metadata.Pairs(headers.Next, newToken("list", asked, last.id))))
 		case err != nil:
-			return unanswered(err)
+			return openfga.Unanswered(err)
 		case r.state == engine.Yes:
 			if err := found(r.id); err != nil {
 				return err
@@ -213,8 +203,19 @@ func (v *view) list(ctx context.Context, q *question, call string, p page, found
 			record.Results++
 			last = r
 		case unknown == nil:
-			unknown = missingValues(r.typeName+":"+r.id, r.missing)
+			unknown = openfga.MissingValues(r.typeName+":"+r.id, r.missing)
 		}
 	}
 	return unknown
+}
+
+// unknownName returns the error of a list for a type or relation that the model lacks.
+func unknownName(err error) error {
+	switch e, ok := errors.AsType[*fgamodel.NotFoundError](err); {
+	case !ok:
+		return openfga.Invalid("%v", err)
+	case e.Relation == "":
+		return openfga.Refuse(fga.ErrorCode_type_not_found, "%v", err)
+	}
+	return openfga.Refuse(fga.ErrorCode_relation_not_found, "%v", err)
 }

@@ -1,10 +1,11 @@
-package openfga
+package openfgaapi
 
 import (
 	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
+	"strings"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	fga "github.com/openfga/api/proto/openfga/v1"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
 )
@@ -30,7 +32,7 @@ func RequestHeaders() []string {
 
 // ResponseHeaders returns the headers that this API adds to its responses.
 func ResponseHeaders() []string {
-	return []string{headerStore, headerModel, headers.ZedToken, headers.Next, sdkRequest, headers.At, headers.Where}
+	return []string{openfga.HeaderStore, openfga.HeaderModel, headers.ZedToken, headers.Next, sdkRequest, headers.At, headers.Where}
 }
 
 // Gateway is what the HTTP side shares with the other APIs of the server.
@@ -82,7 +84,7 @@ func (g Gateway) Handler(conn *grpc.ClientConn) (http.Handler, error) {
 	if g.Wrap != nil {
 		handler = g.Wrap(mux, passHeader)
 	}
-	requestID := http.CanonicalHeaderKey(headerRequest)
+	requestID := http.CanonicalHeaderKey("x-request-id")
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header()[responses[sdkRequest]] = []string{r.Header.Get(requestID)}
 		handler.ServeHTTP(w, r)
@@ -104,29 +106,29 @@ func (g Gateway) answerError(ctx context.Context, _ *runtime.ServeMux, _ runtime
 		err = body.Refusal()
 	}
 	if e, ok := errors.AsType[*runtime.HTTPStatusError](err); ok { // a malformed path
-		err = invalid("%v", e.Err)
+		err = openfga.Invalid("%v", e.Err)
 	}
-	c := codeOf(err)
+	c := openfga.CodeOf(err)
 	message := status.Convert(err).Message()
 	if status.Code(err) == codes.InvalidArgument {
 		c, message = brokenRule(message)
 	}
 	md, _ := runtime.ServerMetadataFromContext(ctx)
-	for _, key := range []string{headerStore, headerModel} {
+	for _, key := range []string{openfga.HeaderStore, openfga.HeaderModel} {
 		if values := md.HeaderMD.Get(key); len(values) > 0 {
 			w.Header().Set(key, values[0])
 		}
 	}
 	g.RetryAfter(w.Header(), err)
 	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(c.httpStatus(err, w.Header().Get("Retry-After") != ""))
+	w.WriteHeader(httpStatus(c, err, w.Header().Get("Retry-After") != ""))
 	// An error means that the client is gone.
-	_ = json.NewEncoder(w).Encode(map[string]string{"code": c.name(), "message": message})
+	_ = json.NewEncoder(w).Encode(map[string]string{"code": c.Name(), "message": message})
 }
 
-func (c code) httpStatus(err error, retry bool) int {
-	switch plain := c.plain(); {
-	case c.isInput(), reason.EvaluationLimit.Matches(err): // the SDKs would repeat it after 429 or 500
+func httpStatus(c openfga.Code, err error, retry bool) int {
+	switch plain := c.Plain(); {
+	case c.IsInput(), reason.EvaluationLimit.Matches(err): // the SDKs would repeat it after 429 or 500
 		return http.StatusBadRequest
 	case plain == codes.Unimplemented:
 		return http.StatusNotFound
@@ -141,13 +143,35 @@ func (c code) httpStatus(err error, retry bool) int {
 
 // streamError returns the error in a stream, where OpenFGA uses the codes of gRPC.
 func streamError(_ context.Context, err error) *status.Status {
-	c := codeOf(err)
+	c := openfga.CodeOf(err)
 	message := status.Convert(err).Message()
-	if c.isInput() {
+	if c.IsInput() {
 		return status.New(codes.InvalidArgument, message)
 	}
 	if reason.EvaluationLimit.Matches(err) {
 		return status.New(codes.FailedPrecondition, message)
 	}
-	return status.New(c.plain(), message)
+	return status.New(c.Plain(), message)
+}
+
+// brokenRule returns the code and the message that an error of Validate has over HTTP. It
+// arrives there as text, whose last cause names the field.
+func brokenRule(message string) (openfga.Code, string) {
+	const cause = " | caused by: "
+	if i := strings.LastIndex(message, cause); i >= 0 {
+		message = message[i+len(cause):]
+	}
+	_, rule, _ := strings.Cut(message, ".")
+	for start, c := range map[string]fga.ErrorCode{
+		"TupleKey: value is required":                  fga.ErrorCode_tuple_key_value_not_specified,
+		"TypeDefinitions: value must contain at least": fga.ErrorCode_type_definitions_too_few_items,
+		"Type: value does not match":                   fga.ErrorCode_type_invalid_pattern,
+		"PageSize: value must be":                      fga.ErrorCode_page_size_invalid,
+		"Assertions: value must contain no more":       fga.ErrorCode_assertions_too_many_items,
+	} {
+		if strings.HasPrefix(rule, start) {
+			return openfga.Code(c), message
+		}
+	}
+	return openfga.Code(fga.ErrorCode_validation_error), message
 }

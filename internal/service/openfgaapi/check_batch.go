@@ -1,4 +1,4 @@
-package openfga
+package openfgaapi
 
 import (
 	"context"
@@ -12,47 +12,48 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
 )
 
 // BatchCheck answers several checks at one revision. A check that fails has its error in its
 // result.
-func (s *Service) BatchCheck(ctx context.Context, r *fga.BatchCheckRequest) (*fga.BatchCheckResponse, error) {
-	v, err := s.openQuery(ctx, r)
+func (a *API) BatchCheck(ctx context.Context, r *fga.BatchCheckRequest) (*fga.BatchCheckResponse, error) {
+	v, err := a.stores.OpenQuery(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	defer v.close(ctx)
-	if n := len(r.GetChecks()); n > s.limits.ChecksPerBatch {
-		return nil, reason.MarkOversize(invalid("the batch has %d checks; at most %d are allowed (--openfga-max-checks-per-batch-check)", n, s.limits.ChecksPerBatch))
+	defer v.Close(ctx)
+	if n := len(r.GetChecks()); n > a.limits.ChecksPerBatch {
+		return nil, reason.MarkOversize(openfga.Invalid("the batch has %d checks; at most %d are allowed (--openfga-max-checks-per-batch-check)", n, a.limits.ChecksPerBatch))
 	}
 	results := make([]fga.BatchCheckSingleResult, len(r.GetChecks()))
 	resp := &fga.BatchCheckResponse{Result: make(map[string]*fga.BatchCheckSingleResult, len(results))}
 	for i, item := range r.GetChecks() {
 		resp.Result[item.GetCorrelationId()] = &results[i]
 		if len(resp.Result) <= i || item.GetCorrelationId() == "" {
-			return nil, invalid("the correlation id %q is empty or used twice; each check needs its own", item.GetCorrelationId())
+			return nil, openfga.Invalid("the correlation id %q is empty or used twice; each check needs its own", item.GetCorrelationId())
 		}
-		if err := s.checkContextualCount(item.GetContextualTuples().GetTupleKeys()); err != nil {
+		if err := a.stores.CheckContextualCount(item.GetContextualTuples().GetTupleKeys()); err != nil {
 			return nil, err
 		}
 	}
-	done, err := s.host.Work(ctx, false)
+	done, err := a.backend.Work(ctx, false)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	b := &batch{view: v, tuples: v.reader(), settings: map[uint64]*setting{}}
+	b := &batch{View: v, tuples: v.Reader(), settings: map[uint64]*setting{}}
 	defer b.releaseChecker()
 	for i, item := range r.GetChecks() {
 		allowed, err := b.check(ctx, item)
 		results[i].CheckResult = &fga.BatchCheckSingleResult_Allowed{Allowed: allowed}
-		if e, ok := errors.AsType[*refusal](err); ok {
-			results[i].CheckResult = &fga.BatchCheckSingleResult_Error{Error: e.checkError()}
+		if e, ok := errors.AsType[*openfga.Refusal](err); ok {
+			results[i].CheckResult = &fga.BatchCheckSingleResult_Error{Error: checkError(e)}
 			err = nil
 		}
 		if err == nil && i%pauseEvery == pauseEvery-1 {
-			err = s.config.Engine.Pause(ctx)
+			err = a.backend.Engine.Pause(ctx)
 		}
 		if err != nil {
 			return nil, err
@@ -64,18 +65,19 @@ func (s *Service) BatchCheck(ctx context.Context, r *fga.BatchCheckRequest) (*fg
 // pauseEvery is the number of checks after which a batch lets other calls go first.
 const pauseEvery = 16
 
-func (e *refusal) checkError() *fga.CheckError {
-	if e.code.isInput() {
-		return &fga.CheckError{Message: e.message, Code: &fga.CheckError_InputError{InputError: fga.ErrorCode(e.code)}}
+func checkError(e *openfga.Refusal) *fga.CheckError {
+	code := openfga.CodeOf(e)
+	if code.IsInput() {
+		return &fga.CheckError{Message: e.Error(), Code: &fga.CheckError_InputError{InputError: fga.ErrorCode(code)}}
 	}
-	return &fga.CheckError{Message: e.message, Code: &fga.CheckError_InternalError{InternalError: fga.InternalErrorCode(e.code)}}
+	return &fga.CheckError{Message: e.Error(), Code: &fga.CheckError_InternalError{InternalError: fga.InternalErrorCode(code)}}
 }
 
 // batch shares work between the items of a BatchCheck. Applications repeat the groups from a user's
 // token in every item, which would cost more than the checks.
 type batch struct {
-	*view
-	tuples   *storeReader
+	*openfga.View
+	tuples   *openfga.Reader
 	settings map[uint64]*setting // by their hash; the latest of each
 
 	// Consecutive items with one setting and user also share what the engine has found.
@@ -87,12 +89,12 @@ type batch struct {
 // setting is what an item adds to the store: its contextual tuples and its context.
 type setting struct {
 	item     *fga.BatchCheckItem // the first that had them
-	question question            // without an object, a relation and a user
+	question openfga.Question    // without an object, a relation and a user
 	engine   *engine.Engine
 }
 
 func (b *batch) check(ctx context.Context, item *fga.BatchCheckItem) (bool, error) {
-	object, user, err := b.checkedEnds(item.GetTupleKey())
+	object, user, err := b.CheckedEnds(item.GetTupleKey())
 	if err != nil {
 		return false, err
 	}
@@ -107,10 +109,10 @@ func (b *batch) check(ctx context.Context, item *fga.BatchCheckItem) (bool, erro
 		b.user = user
 	}
 	q := s.question
-	q.object = object
-	q.relation = item.GetTupleKey().GetRelation()
-	q.user = user
-	return b.allows(ctx, batchCall, &q, b.checker)
+	q.Object = object
+	q.Relation = item.GetTupleKey().GetRelation()
+	q.User = user
+	return allows(ctx, b.View, openfga.BatchCall, &q, b.checker)
 }
 
 func (b *batch) releaseChecker() {
@@ -128,11 +130,11 @@ func (b *batch) settingOf(item *fga.BatchCheckItem) (*setting, error) {
 	if known := b.settings[hash]; known.matches(item) {
 		return known, nil
 	}
-	q, err := b.newQuestion("", tuples, item.GetContext())
+	q, err := b.NewQuestion("", tuples, item.GetContext())
 	if err != nil {
 		return nil, err
 	}
-	s := &setting{item, q, b.engineOn(b.tuples, &q)}
+	s := &setting{item, q, b.EngineOn(b.tuples, &q)}
 	if len(b.settings) < maxSettings {
 		b.settings[hash] = s
 	}

@@ -1,4 +1,4 @@
-package openfga
+package openfgaapi
 
 import (
 	"cmp"
@@ -9,45 +9,44 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/format/fgamodel"
+	"github.com/pemba-authz/pemba/internal/openfga"
 )
 
 // Expand returns the definition of a relation, filled with the tuples of one object. It does
 // not follow them, and evaluates no conditions.
-func (s *Service) Expand(ctx context.Context, r *fga.ExpandRequest) (*fga.ExpandResponse, error) {
-	v, err := s.openQuery(ctx, r)
+func (a *API) Expand(ctx context.Context, r *fga.ExpandRequest) (*fga.ExpandResponse, error) {
+	v, err := a.stores.OpenQuery(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	defer v.close(ctx)
+	defer v.Close(ctx)
 	key := r.GetTupleKey()
 	if key.GetObject() == "" || key.GetRelation() == "" {
-		return nil, refuse(fga.ErrorCode_invalid_expand_input, "tuple_key needs both an object and a relation")
+		return nil, openfga.Refuse(fga.ErrorCode_invalid_expand_input, "tuple_key needs both an object and a relation")
 	}
-	q, err := v.newQuestion(key.GetRelation(), r.GetContextualTuples().GetTupleKeys(), nil)
+	q, err := v.NewQuestion(key.GetRelation(), r.GetContextualTuples().GetTupleKeys(), nil)
 	if err != nil {
 		return nil, err
 	}
-	if q.object, err = v.model.Object(key.GetObject(), q.relation); err != nil {
-		return nil, invalid("%v", err)
+	if q.Object, err = v.Model().Object(key.GetObject(), q.Relation); err != nil {
+		return nil, openfga.Invalid("%v", err)
 	}
-	if v.refuseStale != nil {
-		if err := v.refuseStale(v.model.Schema.Relation(q.object.Type, q.relation)); err != nil {
-			return nil, err
-		}
+	if err := v.CheckFresh(&q); err != nil {
+		return nil, err
 	}
-	done, err := s.host.Work(ctx, false)
+	done, err := a.backend.Work(ctx, false)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	e := &expansion{view: v, question: q, engine: v.engine(&q), on: key.GetObject() + "#"}
-	root, err := e.node(ctx, v.model.Rewrite(sharedPrefix.Type(q.object.Type), q.relation))
+	e := &expansion{View: v, Question: q, engine: v.Engine(&q), on: key.GetObject() + "#"}
+	root, err := e.node(ctx, v.Model().Rewrite(openfga.SharedPrefix.Type(q.Object.Type), q.Relation))
 	return &fga.ExpandResponse{Tree: &fga.UsersetTree{Root: root}}, err
 }
 
 type expansion struct {
-	*view
-	question
+	*openfga.View
+	openfga.Question
 	engine *engine.Engine
 	on     string // "type:id#"
 	read   int    // tuples so far
@@ -62,7 +61,7 @@ func (e *expansion) node(ctx context.Context, x *fga.Userset) (*fga.UsersetTree_
 		}
 		below = append(below, n)
 	}
-	n := &fga.UsersetTree_Node{Name: e.on + e.relation}
+	n := &fga.UsersetTree_Node{Name: e.on + e.Relation}
 	switch x.GetUserset().(type) {
 	case *fga.Userset_Union:
 		n.Value = &fga.UsersetTree_Node_Union{Union: &fga.UsersetTree_Nodes{Nodes: below}}
@@ -84,7 +83,7 @@ func (e *expansion) leaf(ctx context.Context, x *fga.Userset) (*fga.UsersetTree_
 	}
 	from := x.GetTupleToUserset()
 	if from == nil {
-		users, err := e.users(ctx, e.relation)
+		users, err := e.users(ctx, e.Relation)
 		return &fga.UsersetTree_Leaf{Value: &fga.UsersetTree_Leaf_Users{Users: &fga.UsersetTree_Users{Users: users}}}, err
 	}
 	parents, err := e.users(ctx, from.GetTupleset().GetRelation())
@@ -97,7 +96,7 @@ func (e *expansion) leaf(ctx context.Context, x *fga.Userset) (*fga.UsersetTree_
 
 // users returns the sorted users of those tuples of a relation that the model allows.
 func (e *expansion) users(ctx context.Context, relation string) (users []string, err error) {
-	direct := e.model.Direct(sharedPrefix.Type(e.object.Type), relation)
+	direct := e.Model().Direct(openfga.SharedPrefix.Type(e.Object.Type), relation)
 	most := cmp.Or(e.engine.Limits.Candidates, engine.DefaultCandidates)
 	seen := map[engine.Subject]bool{}
 	for _, a := range direct.Allowed {
@@ -108,18 +107,18 @@ func (e *expansion) users(ctx context.Context, relation string) (users []string,
 		more := !seen[user]
 		for seen[user] = true; more; {
 			var page []engine.Entry
-			page, more, err = e.engine.Reader.Subjects(e.object, direct.Name, user.Type, user.Relation, user.ID)
+			page, more, err = e.engine.Reader.Subjects(e.Object, direct.Name, user.Type, user.Relation, user.ID)
 			if err = cmp.Or(err, e.engine.Pause(ctx)); err != nil {
 				return nil, err
 			}
 			e.read += len(page)
 			if e.read > most {
-				return nil, unanswered(&engine.LimitError{What: "tuples", Limit: int64(most), Setting: e.engine.Limits.CandidatesSetting})
+				return nil, openfga.Unanswered(&engine.LimitError{What: "tuples", Limit: int64(most), Setting: e.engine.Limits.CandidatesSetting})
 			}
 			for _, entry := range page {
 				user.ID = entry.ID
 				if engine.Conforms(direct, &user, entry.Trait) {
-					users = append(users, sharedPrefix.Type(user.String()))
+					users = append(users, openfga.SharedPrefix.Type(user.String()))
 				}
 			}
 		}
