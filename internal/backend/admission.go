@@ -48,12 +48,30 @@ func writerOf(ctx context.Context) Writer {
 	return cmp.Or(w, byClient)
 }
 
+type assumptionKey struct{}
+
+// WithAssumption returns a context whose transactions are admitted only if holds accepts the schema of
+// a snapshot. The store refuses a delete by filters after any later schema, so such a delete never
+// commits under a schema that holds has not seen, even if this node lags.
+func WithAssumption(ctx context.Context, holds func(*replica.Snapshot) error) context.Context {
+	return context.WithValue(ctx, assumptionKey{}, holds)
+}
+
+func (a *admission) checkAssumption(ctx context.Context) error {
+	holds, ok := ctx.Value(assumptionKey{}).(func(*replica.Snapshot) error)
+	if !ok {
+		return nil
+	}
+	return holds(a.snap)
+}
+
 // admissionRules decide who may write what, in this order. The store validates the content.
 var admissionRules = []struct {
 	appliesTo Writer
 	check     func(*admission, context.Context) error
 }{
 	{byRequest, (*admission).checkScope}, // first, because other refusals describe the schema
+	{byRequest, (*admission).checkAssumption},
 	{byRequest | ByPortal, (*admission).checkSuspension},
 	{byClient, (*admission).checkGuardsOnCopy},
 	{byRequest, (*admission).checkNames},

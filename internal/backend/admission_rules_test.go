@@ -1,6 +1,7 @@
 package backend_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -38,6 +39,14 @@ func reserveDocs(s *admissionTest) {
 	s.Reserved = reserved
 }
 
+func nothingUnexpected(snap *replica.Snapshot) error {
+	_, found, err := snap.Document("unexpected")
+	if found {
+		return errors.New("the assumption does not hold")
+	}
+	return err
+}
+
 func viewGuard(context map[string]any) store.Transaction {
 	r := backendtest.Touching("viewer")[0].Relationship
 	return store.Transaction{Guards: []store.Guard{{Resource: r.Resource, Permission: "view", Subject: r.Subject, Context: context}}}
@@ -51,6 +60,10 @@ func ruleCases() []ruleCase {
 			s.Must(err)
 			call.Scope = key
 			return store.Transaction{Updates: backendtest.Touching("banned")}
+		}},
+		{"assumption", []backend.Writer{backend.ByClient, backend.ByImport, backend.ByRestore}, "does not hold", func(s *admissionTest, _ *backend.Call) store.Transaction {
+			s.Write(store.Transaction{Documents: []store.DocumentUpdate{{Key: "unexpected", Class: store.ClassOpen, Value: []byte("true")}}})
+			return store.Transaction{Updates: backendtest.Touching("viewer")}
 		}},
 		{"suspension", []backend.Writer{backend.ByClient, backend.ByImport, backend.ByRestore, backend.ByPortal}, "doc#view is suspended", func(s *admissionTest, _ *backend.Call) store.Transaction {
 			s.suspend()
@@ -119,7 +132,7 @@ func TestAdmissionRules(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.rule, func(t *testing.T) {
 			s := &admissionTest{backendtest.New(t, replica.Config{}, rulesSchema)}
-			ctx := &backend.CallContext{Context: t.Context()}
+			ctx := &backend.CallContext{Context: backend.WithAssumption(t.Context(), nothingUnexpected)}
 			tx := c.prepare(s, &ctx.Call)
 			if len(tx.Documents) == 0 { // an import always writes its progress
 				tx.Documents = []store.DocumentUpdate{{Key: "progress"}}

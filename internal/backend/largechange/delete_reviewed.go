@@ -40,23 +40,34 @@ func (s *Runner) Delete(ctx context.Context, in Deletion) (backend.Written, erro
 		}
 		d.Key = ""
 	}
-	var err error
-	switch {
-	case in.Digest != "" || in.Target.Store() != nil || s.needsReview(ctx, d.filters):
+	err := errNeedsReview
+	if in.Digest == "" && in.Target.Store() == nil {
+		err = s.tryUnreviewed(ctx, d.filters, func(ctx context.Context) error {
+			if in.Atomic {
+				return d.deleteAtOnce(ctx, in.Tx, in.Key)
+			}
+			return s.Run(ctx, Job{Produce: d.planAll, Contended: deleteContended})
+		})
+	}
+	if errors.Is(err, errNeedsReview) {
 		err = d.run(ctx)
-	case in.Atomic:
-		err = d.deleteAtOnce(ctx, in.Tx, in.Key)
-	default:
-		err = s.Run(ctx, Job{Produce: d.planAll, Contended: deleteContended})
 	}
 	return d.done, err
 }
 
 // Transact commits a transaction of the main schema. If it only deletes by filters, it is reviewed, and
 // writes the bans that it keeps again. One with updates is a replacement, which says what is to be.
-func (s *Runner) Transact(ctx context.Context, tx store.Transaction, key string) (_ replica.Result, kept []engine.Relationship, err error) {
-	if len(tx.Deletes) == 0 || len(tx.Updates) > 0 || !s.needsReview(ctx, filtersOf(&tx)) {
-		result, err := s.ProposeKeyed(ctx, tx, key)
+func (s *Runner) Transact(ctx context.Context, tx store.Transaction, key string) (result replica.Result, kept []engine.Relationship, err error) {
+	write := func(ctx context.Context) (err error) {
+		result, err = s.ProposeKeyed(ctx, tx, key)
+		return err
+	}
+	if len(tx.Deletes) == 0 || len(tx.Updates) > 0 {
+		err = write(ctx)
+	} else {
+		err = s.tryUnreviewed(ctx, filtersOf(&tx), write)
+	}
+	if !errors.Is(err, errNeedsReview) {
 		return result, nil, err
 	}
 	in := Deletion{Target: s.MainSchema(), Tx: tx, Key: key, Atomic: true}

@@ -3,6 +3,7 @@ package largechange
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backend"
@@ -84,18 +85,32 @@ func (s *Runner) ReviewBefore(ctx context.Context, rev store.Revision, in *openf
 	return s.ReviewFilters(ctx, snap, in, filters)
 }
 
-// needsReview asks this node's main schema, so that a delete without restrictions waits for no other member.
-func (s *Runner) needsReview(ctx context.Context, filters []store.Filter) bool {
+var errNeedsReview = errors.New("the delete needs a review")
+
+// tryUnreviewed calls write unless the filters can lift a restriction, and otherwise returns errNeedsReview.
+// It asks this node's main schema, so that a delete without restrictions waits for no other member. If
+// that schema was outdated, the admission of write's transactions returns the same error.
+func (s *Runner) tryUnreviewed(ctx context.Context, filters []store.Filter, write func(context.Context) error) error {
 	if backend.AllowsGain(ctx) {
-		return false
+		return write(ctx)
+	}
+	liftsNothing := func(snap *replica.Snapshot) error {
+		rules, err := s.rulesAt(snap)
+		if err != nil || rules.MayLift(filters) {
+			return errNeedsReview
+		}
+		return nil
 	}
 	snap, err := s.localSnapshot()
 	if err != nil {
-		return true
+		return errNeedsReview
 	}
-	defer snap.Close()
-	rules, err := s.rulesAt(snap)
-	return err != nil || rules.MayLift(filters)
+	err = liftsNothing(snap)
+	snap.Close()
+	if err != nil {
+		return err
+	}
+	return write(backend.WithAssumption(ctx, liftsNothing))
 }
 
 // refusal prefers the errors that the delete would have anyway. A key that may not write thus learns nothing.
