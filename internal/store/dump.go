@@ -172,7 +172,6 @@ type dumpReader struct {
 	buf        []byte
 	at         int       // bytes of buf that are decoded
 	sum        hash.Hash // of what came before buf
-	read       int64     // bytes that came before buf
 	rev, floor Revision
 	last       version
 	replaced   []byte // the part of the key before last that last does not share
@@ -209,6 +208,19 @@ func newDumpReader(r io.Reader) (*dumpReader, error) {
 	d.rev = Revision(rev)
 	d.floor = Revision(floor)
 	return d, err
+}
+
+// each visits the remaining versions, and then verifies the checksum.
+func (d *dumpReader) each(visit func(*version) error) error {
+	for {
+		v, err := d.next()
+		if err != nil || v == nil {
+			return err
+		}
+		if err := visit(v); err != nil {
+			return err
+		}
+	}
 }
 
 // next returns the next version; after the last one, nil if the checksum is right.
@@ -295,7 +307,6 @@ func (d *dumpReader) end() error {
 // several times as fast as adding each number.
 func (d *dumpReader) refill() error {
 	_, _ = d.sum.Write(d.buf) // never fails
-	d.read += int64(len(d.buf))
 	n := 0
 	for n == 0 && d.failed == nil {
 		n, d.failed = d.in.Read(d.buf[:cap(d.buf)])

@@ -2,10 +2,8 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"errors"
-	"io"
-	"sync"
 )
 
 // insertion is a sorted series of new entries, between which no stored key lies.
@@ -22,26 +20,31 @@ func (s *Store) rewriteHead(ctx context.Context, after *state, insertions []inse
 		return err
 	}
 	defer sn.Close()
-	in, out := io.Pipe()
-	var dumping sync.WaitGroup
-	var dumpErr error
-	dumping.Go(func() {
-		dumpErr = dumpHead(out, sn.view, after, insertions)
-		_ = out.CloseWithError(dumpErr) // it never fails
-	})
-	err = s.Load(ctx, after.encode(), in)
-	_ = in.Close() // it never fails
-	dumping.Wait()
-	if dumpErr != nil && !errors.Is(dumpErr, io.ErrClosedPipe) {
-		return dumpErr
+	var sourceErr error // as opposed to one of the new database
+	each := func(visit func(*version) error) error {
+		var loadErr error
+		err := eachHeadVersion(sn.view, after, insertions, func(v *version) error {
+			loadErr = visit(v)
+			return loadErr
+		})
+		if loadErr == nil {
+			sourceErr = err
+		}
+		return err
 	}
-	return err
+	err = s.load(ctx, after.encode(), func() (versionSource, error) {
+		return versionSource{rev: after.head, floor: after.head, each: each}, nil
+	})
+	return cmp.Or(sourceErr, err)
 }
 
-func dumpHead(w io.Writer, v view, after *state, insertions []insertion) error {
-	d := newDumpWriter(w)
-	d.header(after.head, after.head)
-	write := func(e entry) error { return d.version(&version{e, after.head}) }
+// eachHeadVersion visits the contents of the new database, in the order of a dump.
+func eachHeadVersion(v view, after *state, insertions []insertion, visit func(*version) error) error {
+	inserted := &version{rev: after.head}
+	write := func(e entry) error {
+		inserted.entry = e
+		return visit(inserted)
+	}
 	record, err := headRecord(v, after)
 	if err != nil {
 		return err
@@ -66,12 +69,12 @@ func dumpHead(w io.Writer, v view, after *state, insertions []insertion) error {
 		if err := insertBefore(stored.key); err != nil {
 			return err
 		}
-		return d.version(stored)
+		return visit(stored)
 	})
-	if err == nil {
-		err = insertBefore([]byte{tableOverflowed}) // which follows all keys of a dump
+	if err != nil {
+		return err
 	}
-	return d.finish(err)
+	return insertBefore([]byte{tableOverflowed}) // which follows all keys of a dump
 }
 
 // headRecord returns the record of the head, with another floor and hash.

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// spaceEvery is the number of bytes of a dump between two checks of the free space.
+// spaceEvery is the number of bytes of keys and values between two checks of the free space.
 const spaceEvery = 16 << 20
 
 // Load replaces the whole contents of the store by a dump and its state. stored is
@@ -22,6 +22,24 @@ const spaceEvery = 16 << 20
 // are *DumpError (the dump is incomplete, or does not belong to the state),
 // *DiskFullError, ErrClosed, a *StorageError, or the error of ctx or r.
 func (s *Store) Load(ctx context.Context, stored []byte, r io.Reader) error {
+	return s.load(ctx, stored, func() (versionSource, error) {
+		in, err := newDumpReader(r)
+		if err != nil {
+			return versionSource{}, err
+		}
+		return versionSource{rev: in.rev, floor: in.floor, each: in.each}, nil
+	})
+}
+
+// versionSource has the contents of a dump. each visits the versions in the order of a dump, and may
+// reuse their memory.
+type versionSource struct {
+	rev, floor Revision
+	each       func(visit func(*version) error) error
+}
+
+// load is Load for versions that need not be encoded.
+func (s *Store) load(ctx context.Context, stored []byte, open func() (versionSource, error)) error {
 	s.lockLoading()
 	defer s.loading.Unlock()
 	if err := s.takesLoads(); err != nil {
@@ -34,7 +52,10 @@ func (s *Store) Load(ctx context.Context, stored []byte, r io.Reader) error {
 			return fmt.Errorf("loading a dump: %w", err)
 		}
 	}
-	d, err := l.database(r)
+	if l.in, err = open(); err != nil {
+		return fmt.Errorf("loading a dump: %w", err)
+	}
+	d, err := l.database()
 	if err == nil {
 		err = s.replace(d, l.state)
 	}
@@ -60,24 +81,23 @@ type loader struct {
 	ctx   context.Context
 	state *state
 
-	in      *dumpReader
+	in      versionSource
 	bulk    *bulk
-	checked int64 // bytes after which to check the free space again
+	count   int64 // of the versions so far
+	size    int64 // of their keys and values
+	checked int64 // the size at which to check the free space again
 	sum     contents
 }
 
 // database loads the dump into a new directory.
-func (l *loader) database(r io.Reader) (*database, error) {
-	var err error
-	if l.in, err = newDumpReader(r); err != nil {
-		return nil, err
-	}
+func (l *loader) database() (*database, error) {
 	if l.in.rev != l.state.head {
 		return nil, &DumpError{fmt.Sprintf("has revision %d, but its metadata records %d", l.in.rev, l.state.head)}
 	}
 	o := identity{base: l.in.rev, floor: l.in.floor}
 	path := ""
 	if dir := l.store.dir; dir != nil {
+		var err error
 		if o.name, err = dir.newName(); err != nil {
 			return nil, err
 		}
@@ -119,29 +139,22 @@ func (l *loader) fill(o identity, path string) (*database, error) {
 
 // versions writes the contents of the dump.
 func (l *loader) versions() error {
-	for {
-		v, err := l.in.next()
-		if err != nil {
-			return err
-		}
-		if v == nil {
-			break
-		}
-		if err := l.version(v); err != nil {
-			return err
-		}
+	if err := l.in.each(l.version); err != nil {
+		return err
 	}
 	return l.compare()
 }
 
 func (l *loader) version(v *version) error {
-	if l.in.count%contextEvery == 0 {
+	l.count++
+	l.size += int64(len(v.key) + len(v.value))
+	if l.count%contextEvery == 0 {
 		if err := l.ctx.Err(); err != nil {
 			return err
 		}
 	}
-	if l.in.read >= l.checked {
-		l.checked = l.in.read + spaceEvery
+	if l.size >= l.checked {
+		l.checked = l.size + spaceEvery
 		if err := l.store.checkSpace(l.store.config.MinFree / 4); err != nil {
 			return err
 		}
