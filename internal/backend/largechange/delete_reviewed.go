@@ -150,8 +150,11 @@ func (d *reviewedDeleter) produce(ctx context.Context) (*Plan, error) {
 	}
 	storeFinds := d.Target.Store() == nil && d.Digest == "" && !d.exceedsAtomic
 	if storeFinds && (d.indivisible || !d.verdict.Limits()) {
-		nothing.Finish = d.deleteByFilters
-		return nothing, nil
+		reviewed, err := d.rulesAt(snap)
+		nothing.Finish = func(ctx context.Context) error {
+			return d.deleteByFilters(d.assumingRules(ctx, reviewed, d.filters))
+		}
+		return nothing, err
 	}
 	return d.planListed(ctx, snap)
 }

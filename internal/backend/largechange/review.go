@@ -113,6 +113,21 @@ func (s *Runner) tryUnreviewed(ctx context.Context, filters []store.Filter, writ
 	return write(backend.WithAssumption(ctx, liftsNothing))
 }
 
+// assumingRules makes a delete by filters return ErrOutdated if a later schema turns more of its matches
+// into restrictions. Its hold watches only those of the reviewed rules.
+func (s *Runner) assumingRules(ctx context.Context, reviewed *gain.Rules, filters []store.Filter) context.Context {
+	if backend.AllowsGain(ctx) {
+		return ctx
+	}
+	return backend.WithAssumption(ctx, func(snap *replica.Snapshot) error {
+		rules, err := s.rulesAt(snap)
+		if err == nil && rules != reviewed && rules.AddRestrictions(reviewed, filters) {
+			return ErrOutdated
+		}
+		return err
+	})
+}
+
 // refusal prefers the errors that the delete would have anyway. A key that may not write thus learns nothing.
 func (s *Runner) refusal(ctx context.Context, t Target, snap *replica.Snapshot, tx store.Transaction, verdict *gain.Verdict) error {
 	if !verdict.Refuses() {

@@ -3,7 +3,6 @@ package largechange
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/pemba-authz/pemba/internal/backend/backendtest"
@@ -11,30 +10,37 @@ import (
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
-// A lagging member admits a delete on a schema that the log has already replaced. Here the new schema
-// makes a ban of one of the person's relationships, which only a review keeps.
+// A member admits a delete on a schema that the log replaces before the commit, or has already replaced
+// if the member lags. The new schema makes a ban of one of the person's relationships.
 func TestDeleteIsReviewedUnderTheSchemaOfItsCommit(t *testing.T) {
-	banning := strings.Replace(backendtest.Schema, "viewer: user", "viewer: user | user:*", 1)
+	const template = `definition user {}
+definition doc {
+	relation viewer: user | user:*
+	relation muted: user
+	relation banned: user
+	permission view = %s
+}`
 	public := backendtest.Touching("viewer")
 	public[0].Relationship.Subject.ID = "*"
 	person := store.Filter{Subject: &store.SubjectFilter{Type: "user", ID: "ana"}}
 	tx := store.Transaction{Deletes: []store.FilterDelete{{Filter: person}}}
-	for _, call := range []string{"delete", "atomic delete", "transaction"} {
-		for _, limit := range []int{1, 1000} {
-			if limit == 1 && call != "delete" { // only that is split into parts
-				continue
-			}
-			t.Run(fmt.Sprintf("%s of at most %d", call, limit), func(t *testing.T) {
-				s := newRunnerTest(t, replica.Config{}, strings.Replace(banning, " - banned", "", 1))
+	for _, before := range []string{"viewer", "viewer - muted"} { // the first needs no review
+		for _, call := range []string{"delete", "delete in parts", "atomic delete", "transaction"} {
+			t.Run(call+" under "+before, func(t *testing.T) {
+				s := newRunnerTest(t, replica.Config{}, fmt.Sprintf(template, before))
 				s.Limits = s.Limits.WithDefaults()
-				s.Limits.Delete = limit
+				if call == "delete in parts" {
+					s.Limits.Delete = 1
+				}
 				s.Write(store.Transaction{Updates: slices.Concat(public, backendtest.Touching("viewer"), backendtest.Touching("banned"))})
-				s.Overtake = func() { s.Write(store.Transaction{Schema: &banning}) }
+				s.Overtake = func() {
+					s.Write(store.Transaction{Schema: new(fmt.Sprintf(template, "viewer - (muted + banned)"))})
+				}
 				var err error
 				if call == "transaction" {
 					_, _, err = s.runner.Transact(t.Context(), tx, "key")
 				} else {
-					_, err = s.runner.Delete(t.Context(), Deletion{Target: s.runner.MainSchema(), Tx: tx, Key: "key", Atomic: call != "delete"})
+					_, err = s.runner.Delete(t.Context(), Deletion{Target: s.runner.MainSchema(), Tx: tx, Key: "key", Atomic: call == "atomic delete"})
 				}
 				s.Must(err)
 				snap, err := s.runner.localSnapshot()
