@@ -32,6 +32,7 @@ type contents struct {
 	// These sums use a faster hash function.
 	forward, reverse indexSum
 	withoutReverse   bool // the reverse index is not read
+	forwardHashed    bool // hash already includes the forward index
 
 	schema   []byte   // the newest
 	schemaAt Revision // the revision that wrote it
@@ -55,7 +56,9 @@ func (s *indexSum) add(entry []byte) {
 func (c *contents) add(key, value []byte, mark byte) error {
 	switch key[0] {
 	case tableForward:
-		c.hash.add(key, value, 0)
+		if !c.forwardHashed {
+			c.hash.add(key, value, 0)
+		}
 		c.buf = append(append(c.buf[:0], key...), value...)
 		c.forward.add(c.buf)
 	case tableReverse:

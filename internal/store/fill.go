@@ -136,7 +136,7 @@ func (s *Store) Fill(ctx context.Context, from *Sorted) error {
 	writeReverse := func(write func(entry) error) error {
 		return from.reverse.Each(func(record []byte) error { return write(sortedEntry(record)) })
 	}
-	return s.rewriteHead(ctx, after, []insertion{{[]byte{tableForward}, from.writeForward}, {[]byte{tableReverse}, writeReverse}})
+	return s.rewriteHead(ctx, after, nil, []insertion{{[]byte{tableForward}, from.writeForward}, {[]byte{tableReverse}, writeReverse}})
 }
 
 // stateWith returns the state after Fill.

@@ -43,6 +43,7 @@ type FirstLoad struct {
 	FirstLoadConfig
 	forward, reverse *spool.Sorter
 	pages            spool.Spool // of the log of tuples, as records of appendSorted
+	pagesHash        Hash
 
 	batch  []engine.Relationship // being collected, while the one before it is added
 	adding background
@@ -250,7 +251,7 @@ func (x *indexer) add(e entry) error {
 func (x *indexer) addPage(value []byte) error {
 	x.lastPage++
 	key := documentKey(recordKey(x.TupleLog, x.lastPage))
-	x.added.hash.add(key, value, byte(ClassOpen))
+	x.pagesHash.add(key, value, byte(ClassOpen))
 	return x.pages.Add(appendSorted(nil, key, value))
 }
 
@@ -285,7 +286,7 @@ func (l *FirstLoad) Fill(ctx context.Context, s *Store, progress func(done, tota
 	writeReverse := func(write func(entry) error) error {
 		return l.reverse.Each(func(record []byte) error { return counted(write, sortedEntry(record)) })
 	}
-	return s.rewriteHead(ctx, after, []insertion{
+	return s.rewriteHead(ctx, after, &l.added.hash, []insertion{
 		{documentKey(l.TupleLog + "/"), writePages},
 		{[]byte{tableForward}, writeForward},
 		{[]byte{tableReverse}, writeReverse},
@@ -314,6 +315,7 @@ func (l *FirstLoad) stateAfter(s *Store) (*state, error) {
 	after.floor = after.head
 	after.counts = maps.Clone(l.added.counts)
 	after.hash.join(l.added.hash)
+	after.hash.join(l.pagesHash)
 	return &after, nil
 }
 

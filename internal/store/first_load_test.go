@@ -94,6 +94,28 @@ func TestFirstLoadChecksConstraints(t *testing.T) {
 	}
 }
 
+// The loader takes the state hash from Index, so only the comparison of both indexes notices this.
+func TestFirstLoadRefusesChangedRuns(t *testing.T) {
+	text := "definition user {}\ndefinition doc { relation viewer: user }"
+	s := open(t, Config{InMemory: true, memTable: smallMemTable})
+	apply(t, s, &Transaction{Schema: &text})
+	e, sn := engineAt(t, s, 0)
+	sn.Close()
+	indexed := func(relationship string) *FirstLoad {
+		l := NewFirstLoad(FirstLoadConfig{Dir: t.TempDir(), Schema: e.Schema})
+		t.Cleanup(func() { _ = l.Close() }) // the test does not depend on it
+		if err := cmp.Or(l.Add(parse(t, relationship)), l.Index(t.Context(), ignoreProgress)); err != nil {
+			t.Fatal(err)
+		}
+		return l
+	}
+	l := indexed("doc:a#viewer@user:ana")
+	l.forward = indexed("doc:a#viewer@user:eve").forward
+	if err := l.Fill(t.Context(), s, ignoreProgress); !errors.As(err, new(*DumpError)) || s.state.relationships() != 0 {
+		t.Errorf("%v, with %d relationships", err, s.state.relationships())
+	}
+}
+
 // TestFirstLoadOnFullDisk lets the disk fill at each check in turn.
 func TestFirstLoadOnFullDisk(t *testing.T) {
 	text := "definition user {}\ndefinition doc { relation viewer: user }"

@@ -13,8 +13,8 @@ type insertion struct {
 }
 
 // rewriteHead replaces the database by one whose only revision is the head, with the insertions,
-// which are in order, and with the state after them.
-func (s *Store) rewriteHead(ctx context.Context, after *state, insertions []insertion) error {
+// which are in order, and with the state after them. relationships is as in versionSource.
+func (s *Store) rewriteHead(ctx context.Context, after *state, relationships *Hash, insertions []insertion) error {
 	sn, err := s.Snapshot(after.head)
 	if err != nil {
 		return err
@@ -33,7 +33,7 @@ func (s *Store) rewriteHead(ctx context.Context, after *state, insertions []inse
 		return err
 	}
 	err = s.load(ctx, after.encode(), func() (versionSource, error) {
-		return versionSource{rev: after.head, floor: after.head, each: each}, nil
+		return versionSource{rev: after.head, floor: after.head, each: each, relationships: relationships}, nil
 	})
 	return cmp.Or(sourceErr, err)
 }

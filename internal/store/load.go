@@ -36,6 +36,11 @@ func (s *Store) Load(ctx context.Context, stored []byte, r io.Reader) error {
 type versionSource struct {
 	rev, floor Revision
 	each       func(visit func(*version) error) error
+
+	// relationships, unless it is nil, is the part of the state hash of all forward entries, which the loader
+	// then does not compute again. The source must have computed it while it derived the reverse index.
+	// The comparison of both indexes then still finds any entry that has changed since.
+	relationships *Hash
 }
 
 // load is Load for versions that need not be encoded.
@@ -54,6 +59,10 @@ func (s *Store) load(ctx context.Context, stored []byte, open func() (versionSou
 	}
 	if l.in, err = open(); err != nil {
 		return fmt.Errorf("loading a dump: %w", err)
+	}
+	if known := l.in.relationships; known != nil {
+		l.sum.hash = *known
+		l.sum.forwardHashed = true
 	}
 	d, err := l.database()
 	if err == nil {
