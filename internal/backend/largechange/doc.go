@@ -17,5 +17,5 @@
 //   - A plan that lists its updates never deletes a relationship that was written after it.
 //   - All transactions of a change have one label (backend.Labeler).
 //   - The target admits each part as it would any other write of the caller. Only a suspension,
-//     the journal of a cascade and the end of a recorded move are exempt.
+//     the journal of a cascade, the fence and the end of a recorded move are exempt.
 package largechange
