@@ -252,8 +252,8 @@ func TestFirstLoadDirectory(t *testing.T) {
 	const id = "01HVMMBCMGZNT3SED4Z17ECXCA"
 	d, command = newFirstLoad(t, true)
 	d.flags[3] = id
-	if stdout, _ := d.call(command+" -", line, 0); !strings.HasSuffix(stdout, "\nstore "+id+"\n") {
-		t.Errorf("the store has another id: %s", stdout)
+	if stdout, _ := d.call(command+" -", line+line, 0); !strings.HasSuffix(stdout, "\nstore "+id+"\n") || !strings.Contains(stdout, ": 1 ") {
+		t.Errorf("the store has another id, or the repetition was counted: %s", stdout)
 	}
 	d.follow([]tupleStep{
 		{command: "touch doc:c#viewer@user:cy"},

@@ -213,6 +213,9 @@ func (l *FirstLoad) Index(ctx context.Context, progress func(done, total int64))
 	return cmp.Or(x.violated, x.pager.Flush())
 }
 
+// Distinct returns the number of relationships without repetitions. It must follow Index.
+func (l *FirstLoad) Distinct() int64 { return l.added.relationships() }
+
 // indexer derives everything else from the forward index.
 type indexer struct {
 	*FirstLoad

@@ -83,7 +83,7 @@ func (l *firstLoad) run(c *cobra.Command, schemaFile string, readSchema SchemaRe
 	if err := swap.Swap(); err != nil {
 		return fmt.Errorf("the import was written to %s, but could not be moved into place; repeat the command: %w", swap.Next, err)
 	}
-	return printImported(l.app, importedJSON{Revision: fmt.Sprint(revision), Transactions: 1, Relationships: l.lines, StoreID: l.options.change.storeID})
+	return printImported(l.app, importedJSON{Revision: fmt.Sprint(revision), Transactions: 1, Relationships: l.load.Distinct(), StoreID: l.options.change.storeID})
 }
 
 // build creates the node in dir, and returns its revision.
@@ -111,7 +111,7 @@ func (l *firstLoad) build(ctx context.Context, dir string, writeSchema SchemaWri
 	if err != nil {
 		return 0, err
 	}
-	bar = l.app.Progress(2*l.lines, "writing both indexes")
+	bar = l.app.Progress(2*l.load.Distinct(), "writing both indexes")
 	defer bar.Finish()
 	err = replica.Fill(ctx, replica.Config{Dir: dir, Store: config, Logger: l.app.QuietLog()}, func(s *store.Store) error {
 		revision = s.Head()
