@@ -338,9 +338,10 @@ func (d *reviewedDeleter) validate(ctx context.Context, snap *replica.Snapshot) 
 	return err
 }
 
-// findLate reports whether a store has matches that were created after the listing. A confirmed delete
-// counts as earlier than all concurrent writes, so only an undo must yield to it, which may have
-// restored some before the first transaction recorded the filters.
+// findLate reports whether a store has matches that were created between the listing and the last commit,
+// and limits the next round to those. Later ones follow the delete. A confirmed delete counts as earlier
+// than all concurrent writes, so only an undo must yield to it, which may have restored some before the
+// first transaction recorded the filters.
 func (d *reviewedDeleter) findLate(ctx context.Context) (bool, error) {
 	if d.Target.Store() == nil || d.repeated {
 		return false, nil
@@ -351,24 +352,24 @@ func (d *reviewedDeleter) findLate(ctx context.Context) (bool, error) {
 	}
 	defer snap.Close()
 	selector := store.Select(d.filters...)
-	restored := map[engine.Relationship]bool{}
+	late := map[engine.Relationship]bool{}
 	for record, err := range snap.Records(ctx, d.listedAt, backend.Pause) {
 		if err != nil {
 			return errors.As(err, new(*store.ExpiredRevisionError)) && d.Digest == "", ctx.Err()
 		}
+		if record.Revision > d.done.Revision {
+			break
+		}
 		isUndo := record.Revision < d.first && record.Metadata()[undoKey] != nil
 		for c := range record.Changes(selector) {
-			if c.Op == store.Create && d.Digest == "" {
-				return true, nil
-			}
-			if c.Op == store.Create && isUndo {
-				restored[c.Relationship.Key()] = true
+			if c.Op == store.Create && (d.Digest == "" || isUndo) {
+				late[c.Relationship.Key()] = true
 			}
 		}
 		if err := record.Err(); err != nil {
 			return false, err
 		}
 	}
-	d.only = restored
-	return len(restored) > 0, nil
+	d.only = late
+	return len(late) > 0, nil
 }

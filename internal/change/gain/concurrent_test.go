@@ -192,3 +192,25 @@ func TestBanDuringAReviewStays(t *testing.T) {
 		}
 	}
 }
+
+// A store's delete ends with a round for the matches that arrived before its commit.
+func TestBanAfterACommitStays(t *testing.T) {
+	const ban = "folder:old#banned@user:eve"
+	for _, lateGrant := range []bool{false, true} {
+		h := servertest.StartStepper(t, 100)
+		s := newStore(t, h.Harness)
+		r := &race{world: &world{T: t, place: s}, storeID: s.id}
+		s.add([]string{"folder:old#viewer@user:*"})
+		h.Action.Store(new(func(context.Context) {
+			if lateGrant {
+				s.add([]string{"folder:old#viewer@user:bo"})
+			}
+			h.Afterward.Store(new(func() { s.add([]string{ban}) }))
+		}))
+		h.Countdown.Store(1)
+		must(t, r.deleteObject("folder:old").run(h.Harness))
+		if left := s.stored(); !slices.Equal(left, []string{ban}) {
+			t.Errorf("with a late grant: %t; the delete leaves %q", lateGrant, left)
+		}
+	}
+}

@@ -21,6 +21,7 @@ type Stepper struct {
 	sdktrace.SpanProcessor
 	Countdown atomic.Int64
 	Action    atomic.Pointer[func(context.Context)]
+	Afterward atomic.Pointer[func()] // runs once, after the next proposal
 }
 
 // StartStepper starts a server whose atomic changes have at most maxAtomic relationships.
@@ -38,6 +39,16 @@ func StartStepper(t *testing.T, maxAtomic int) *Stepper {
 func (s *Stepper) OnStart(ctx context.Context, span sdktrace.ReadWriteSpan) {
 	if span.Name() == "replica.Propose" && s.Countdown.Add(-1) == 0 {
 		(*s.Action.Load())(ctx)
+	}
+}
+
+// OnEnd implements sdktrace.SpanProcessor.
+func (s *Stepper) OnEnd(span sdktrace.ReadOnlySpan) {
+	if span.Name() != "replica.Propose" {
+		return
+	}
+	if action := s.Afterward.Swap(nil); action != nil {
+		(*action)()
 	}
 }
 
