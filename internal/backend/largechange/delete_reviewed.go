@@ -339,9 +339,9 @@ func (d *reviewedDeleter) validate(ctx context.Context, snap *replica.Snapshot) 
 }
 
 // findLate reports whether a store has matches that were created between the listing and the last commit,
-// and limits the next round to those. Later ones follow the delete. A confirmed delete counts as earlier
-// than all concurrent writes, so only an undo must yield to it, which may have restored some before the
-// first transaction recorded the filters.
+// and limits the next round to those. Later ones follow the delete, as does a restriction that its review
+// has not seen. A confirmed delete counts as earlier than all concurrent writes, so only an undo must
+// yield to it, which may have restored some before the first transaction recorded the filters.
 func (d *reviewedDeleter) findLate(ctx context.Context) (bool, error) {
 	if d.Target.Store() == nil || d.repeated {
 		return false, nil
@@ -362,7 +362,8 @@ func (d *reviewedDeleter) findLate(ctx context.Context) (bool, error) {
 		}
 		isUndo := record.Revision < d.first && record.Metadata()[undoKey] != nil
 		for c := range record.Changes(selector) {
-			if c.Op == store.Create && (d.Digest == "" || isUndo) {
+			unreviewed := d.hold != nil && d.hold.review.Rules.Restricts(&c.Relationship)
+			if c.Op == store.Create && (isUndo || (d.Digest == "" && !unreviewed)) {
 				late[c.Relationship.Key()] = true
 			}
 		}

@@ -139,7 +139,7 @@ func (r *race) check(writers []writer) {
 		}
 	}
 	left := strings.Split(got.left, "\n")
-	r.Fatalf("no order of %s, %s and %s returns %s, deletes %s and adds %s to\n%s", writers[0].name, writers[1].name, writers[2].name,
+	r.Fatalf("in store %q, no order of %s, %s and %s returns %s, deletes %s and adds %s to\n%s", r.storeID, writers[0].name, writers[1].name, writers[2].name,
 		got.reasons, without(r.all, left...), without(left, r.all...), strings.Join(r.all, "\n"))
 }
 
@@ -193,24 +193,27 @@ func TestBanDuringAReviewStays(t *testing.T) {
 	}
 }
 
-// A store's delete ends with a round for the matches that arrived before its commit.
-func TestBanAfterACommitStays(t *testing.T) {
+// A store's delete ends with a round for the grants that arrived before its commit.
+func TestLateRoundKeepsBans(t *testing.T) {
 	const ban = "folder:old#banned@user:eve"
-	for _, lateGrant := range []bool{false, true} {
+	const grant = "folder:old#viewer@user:bo"
+	for _, c := range []struct{ before, after, left []string }{
+		{after: []string{ban, grant}, left: []string{ban, grant}},
+		{before: []string{grant}, after: []string{ban}, left: []string{ban}},
+		{before: []string{ban, grant}, left: []string{ban}}, // after the last look of the review
+	} {
 		h := servertest.StartStepper(t, 100)
 		s := newStore(t, h.Harness)
 		r := &race{world: &world{T: t, place: s}, storeID: s.id}
 		s.add([]string{"folder:old#viewer@user:*"})
 		h.Action.Store(new(func(context.Context) {
-			if lateGrant {
-				s.add([]string{"folder:old#viewer@user:bo"})
-			}
-			h.Afterward.Store(new(func() { s.add([]string{ban}) }))
+			s.add(c.before)
+			h.Afterward.Store(new(func() { s.add(c.after) }))
 		}))
 		h.Countdown.Store(1)
 		must(t, r.deleteObject("folder:old").run(h.Harness))
-		if left := s.stored(); !slices.Equal(left, []string{ban}) {
-			t.Errorf("with a late grant: %t; the delete leaves %q", lateGrant, left)
+		if left := s.stored(); !slices.Equal(left, c.left) {
+			t.Errorf("with %q before the commit and %q after it, the delete leaves %q", c.before, c.after, left)
 		}
 	}
 }
