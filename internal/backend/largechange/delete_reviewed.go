@@ -339,9 +339,9 @@ func (d *reviewedDeleter) validate(ctx context.Context, snap *replica.Snapshot) 
 }
 
 // findLate reports whether a store has matches that were created between the listing and the last commit,
-// and limits the next round to those. Later ones follow the delete, as does a restriction that its review
-// has not seen. A confirmed delete counts as earlier than all concurrent writes, so only an undo must
-// yield to it, which may have restored some before the first transaction recorded the filters.
+// and limits the next round to those. Later writes follow the delete, as do all from the first restriction
+// that its review has not seen. A confirmed delete counts as earlier than all concurrent writes, so only
+// an undo must yield to it, which may have restored some before the first transaction recorded the filters.
 func (d *reviewedDeleter) findLate(ctx context.Context) (bool, error) {
 	if d.Target.Store() == nil || d.repeated {
 		return false, nil
@@ -353,6 +353,7 @@ func (d *reviewedDeleter) findLate(ctx context.Context) (bool, error) {
 	defer snap.Close()
 	selector := store.Select(d.filters...)
 	late := map[engine.Relationship]bool{}
+	follows := d.Digest != "" // the writes from here on count as later than the delete
 	for record, err := range snap.Records(ctx, d.listedAt, backend.Pause) {
 		if err != nil {
 			return errors.As(err, new(*store.ExpiredRevisionError)) && d.Digest == "", ctx.Err()
@@ -361,10 +362,16 @@ func (d *reviewedDeleter) findLate(ctx context.Context) (bool, error) {
 			break
 		}
 		isUndo := record.Revision < d.first && record.Metadata()[undoKey] != nil
+		var created []engine.Relationship
 		for c := range record.Changes(selector) {
-			unreviewed := d.hold != nil && d.hold.review.Rules.Restricts(&c.Relationship)
-			if c.Op == store.Create && (isUndo || (d.Digest == "" && !unreviewed)) {
-				late[c.Relationship.Key()] = true
+			if c.Op == store.Create {
+				created = append(created, c.Relationship.Key())
+				follows = follows || (d.hold != nil && d.hold.review.Rules.Restricts(&c.Relationship))
+			}
+		}
+		if isUndo || !follows {
+			for _, r := range created {
+				late[r] = true
 			}
 		}
 		if err := record.Err(); err != nil {

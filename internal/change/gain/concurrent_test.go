@@ -200,7 +200,7 @@ func TestLateRoundKeepsBans(t *testing.T) {
 	for _, c := range []struct{ before, after, left []string }{
 		{after: []string{ban, grant}, left: []string{ban, grant}},
 		{before: []string{grant}, after: []string{ban}, left: []string{ban}},
-		{before: []string{ban, grant}, left: []string{ban}}, // after the last look of the review
+		{before: []string{ban, grant}, left: []string{ban, grant}}, // one write, after the last look of the review
 	} {
 		h := servertest.StartStepper(t, 100)
 		s := newStore(t, h.Harness)
