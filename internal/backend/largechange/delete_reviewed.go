@@ -338,10 +338,15 @@ func (d *reviewedDeleter) validate(ctx context.Context, snap *replica.Snapshot) 
 	return err
 }
 
-// findLate reports whether a store has matches that were created between the listing and the last commit,
-// and limits the next round to those. Later writes follow the delete, as do all from the first restriction
-// that its review has not seen. A confirmed delete counts as earlier than all concurrent writes, so only
-// an undo must yield to it, which may have restored some before the first transaction recorded the filters.
+// findLate reports whether a store has matches that were created after the listing, and that count as
+// earlier than the delete. It limits the next round to those. These writes count as later, and stay:
+//
+//   - those after the delete's last commit;
+//   - the first with a restriction that the review has not seen, and all after it;
+//   - all concurrent ones, if the delete was confirmed.
+//
+// An undo before the delete's first transaction always counts as earlier, because it could not yet see
+// the filters, and may have restored matches.
 func (d *reviewedDeleter) findLate(ctx context.Context) (bool, error) {
 	if d.Target.Store() == nil || d.repeated {
 		return false, nil

@@ -121,7 +121,7 @@ func (s *Runner) assumingRules(ctx context.Context, reviewed *gain.Rules, filter
 	}
 	return backend.WithAssumption(ctx, func(snap *replica.Snapshot) error {
 		rules, err := s.rulesAt(snap)
-		if err == nil && rules != reviewed && rules.AddRestrictions(reviewed, filters) {
+		if err == nil && rules != reviewed && rules.AddsRestriction(reviewed, filters) {
 			return ErrOutdated
 		}
 		return err

@@ -130,8 +130,8 @@ func (r *Rules) MayLift(filters []store.Filter) bool {
 	return false
 }
 
-// AddRestrictions reports whether filters can match a restriction that is none under earlier rules.
-func (r *Rules) AddRestrictions(earlier *Rules, filters []store.Filter) bool {
+// AddsRestriction reports whether filters can match a restriction that is none under earlier rules.
+func (r *Rules) AddsRestriction(earlier *Rules, filters []store.Filter) bool {
 	for k := range r.restrictions {
 		if !earlier.restrictions[k] && slices.ContainsFunc(filters, func(f store.Filter) bool { return selects(&f, k) }) {
 			return true
