@@ -67,6 +67,9 @@ func filterOfKey(object, relation, user string) (filter, error) {
 	if user != "" {
 		typeName, rest, _ := strings.Cut(user, ":")
 		id, userset, _ := strings.Cut(rest, "#")
+		if strings.Contains(user, "#") && (id == "" || userset == "") { // the filter would select other users
+			return filter{}, cli.Usagef("%q has an empty id or relation: specify TYPE, TYPE:ID or TYPE:ID#RELATION", user)
+		}
 		f.OptionalSubjectFilter = &v1.SubjectFilter{SubjectType: typeName, OptionalSubjectId: id}
 		if id != "" {
 			f.OptionalSubjectFilter.OptionalRelation = &v1.SubjectFilter_RelationFilter{Relation: userset}
