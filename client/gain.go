@@ -80,7 +80,7 @@ func markDeleteError(err error) error {
 	return err
 }
 
-// fellShort reports whether a delete has failed after it deleted all that it could.
+// fellShort reports whether a delete has failed after it deleted all that it could, which may be nothing.
 func fellShort(err error) bool {
 	return errors.Is(err, ErrIncomplete) || errors.Is(err, ErrNotCompared)
 }

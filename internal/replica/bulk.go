@@ -41,6 +41,11 @@ func (r *Replica) ResultOf(identity, key string) (Result, bool) {
 	return Result{Outcome: outcome, Token: r.Token(outcome.Revision), Repeated: true}, true
 }
 
+// RefusalOf returns the error of the proposal with a retry key, if this node has applied and refused it.
+func (r *Replica) RefusalOf(identity, key string) error {
+	return r.machine.refusalUnder(newIdempotencyKey(identity, key))
+}
+
 // stagedLenient marks the operation of a staged tuple.
 const stagedLenient = 0x80
 

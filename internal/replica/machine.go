@@ -312,6 +312,17 @@ func (m *machine) outcomeOf(k idempotencyKey) (store.Outcome, bool) {
 	return old.result.outcome(), true
 }
 
+// refusalUnder returns the error with which the command with a retry key was refused, or nil.
+func (m *machine) refusalUnder(k idempotencyKey) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	old := m.state.retries.find(k)
+	if old == nil {
+		return nil
+	}
+	return old.result.replay(true).refusal
+}
+
 // hasExpiredKeys reports whether a kindExpire entry would free idempotency keys.
 func (m *machine) hasExpiredKeys(now, confirmed time.Time) bool {
 	m.mu.Lock()

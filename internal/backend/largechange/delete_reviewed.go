@@ -109,6 +109,7 @@ const maxDeleteRounds = 20
 
 func (d *reviewedDeleter) run(ctx context.Context) error {
 	d.keyless = true
+	d.atomic = d.Atomic
 	revoked := d.findEarlierRevocation(ctx)
 	job := Job{Produce: d.produce, Digest: d.Digest, Attempts: maxDeleteRounds, Contended: deleteContended}
 	if err := d.Run(ctx, job); err != nil {
@@ -179,8 +180,8 @@ func (d *reviewedDeleter) findEarlierRevocation(ctx context.Context) *replica.Re
 		return nil
 	}
 	key := id + "\x00revocation"
-	earlier, _, mismatch := d.earlierResult(ctx, key, d.filters)
-	if earlier == nil && mismatch == nil {
+	earlier, _, refusal := d.earlierResult(ctx, key, d.filters)
+	if earlier == nil && refusal == nil {
 		d.revocationKey = key
 	}
 	return earlier
@@ -234,8 +235,8 @@ func (d *reviewedDeleter) review(ctx context.Context, snap *replica.Snapshot) er
 	if !d.verdict.Uncompared() { // that keeps restrictions by their kind, and so holds at any revision
 		d.hold = newHold(review, d.filters)
 	}
-	if d.indivisible && d.verdict.Incomplete(visibleTypes(ctx)) != nil {
-		return gain.ErrIndivisible
+	if err := d.verdict.Indivisible(visibleTypes(ctx)); err != nil && d.indivisible {
+		return err
 	}
 	return d.refusal(ctx, d.Target, snap, d.whole(), d.verdict)
 }

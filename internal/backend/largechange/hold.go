@@ -173,25 +173,38 @@ func (q *sequence) tryHeld(ctx context.Context, h *hold, tx store.Transaction, k
 //
 // A conditional transaction differs from call to call, and the log also remembers refusals, so each
 // attempt needs its own key. A number is used only after all lower ones were refused. Hence at most one
-// attempt commits, even if copies of the call run on several members.
-func (s *Runner) earlierResult(ctx context.Context, key string, filters []store.Filter) (first *replica.Result, next string, _ error) {
+// attempt commits, even if copies of the call run on several members. None follows a final refusal.
+func (q *sequence) earlierResult(ctx context.Context, key string, filters []store.Filter) (first *replica.Result, next string, _ error) {
 	if key == "" {
 		return nil, "", nil
 	}
 	caller := backend.CallerName(ctx)
 	next = key
-	for attempt := 2; s.Replica.HasResult(caller, next); attempt++ { // first, because a result never changes
-		result, committed := s.Replica.ResultOf(caller, next)
+	for attempt := 2; q.Replica.HasResult(caller, next); attempt++ { // first, because a result never changes
+		if refusal := q.Replica.RefusalOf(caller, next); q.isFinal(refusal) {
+			return nil, "", refusal
+		}
+		result, committed := q.Replica.ResultOf(caller, next)
 		if !committed {
 			next = fmt.Sprintf("%s\x00attempt %d", key, attempt)
 			continue
 		}
-		if !s.hasCovered(ctx, result.Revision, filters) {
+		if !q.hasCovered(ctx, result.Revision, filters) {
 			return nil, "", &replica.RetryMismatchError{Key: key}
 		}
 		return &result, "", nil
 	}
 	return nil, next, nil
+}
+
+// isFinal reports whether a refusal is the result of its call. It tells the caller that no copy of
+// the call will be applied; see docs/reference/writes.md.
+func (q *sequence) isFinal(refusal error) bool {
+	if errtype.Is[*store.DeleteLimitError](refusal) {
+		return q.atomic
+	}
+	return errtype.Is[*store.PreconditionError](refusal) || errtype.Is[*store.GuardError](refusal) ||
+		errtype.Is[*store.ConstraintError](refusal) || errtype.Is[*store.ConstraintsError](refusal)
 }
 
 // hasCovered reports whether a revision was a delete by these filters, as far as the history knows.

@@ -87,6 +87,7 @@ func (w *replacer) commitAtomic(ctx context.Context, all []store.Update) (replic
 
 // EarlierResult returns that of a committed Replacement with a Key, or nil.
 func (s *Runner) EarlierResult(ctx context.Context, key string) *replica.Result {
-	first, _, _ := s.earlierResult(ctx, key, nil) // without filters, nothing can mismatch
+	q := sequence{Runner: s}
+	first, _, _ := q.earlierResult(ctx, key, nil) // the commit reports a refusal
 	return first
 }

@@ -27,6 +27,7 @@ type sequence struct {
 	proposed int
 	labels   backend.Labeler
 	keyless  bool // a repeated call would not propose the same transactions, so they have no keys
+	atomic   bool // too many matches refuse the call, instead of making it write parts
 
 	smallSince *int // the value of proposed when the parts became small; see useSmallParts
 }

@@ -40,7 +40,7 @@ func OnlyHoldsTuples(r *schema.Relation) bool {
 // DescribeUndeclared takes the words for a subject's permission among UndeclaredBans, and says what
 // to do. The caller adds the flag that accepts it.
 func DescribeUndeclared(held string, inStore bool) string {
-	text := fmt.Sprintf("what was kept as a ban gives %s. That permission is only subtracted, so it may be a ban or access. "+
+	text := fmt.Sprintf("what is kept as a ban gives %s. That permission is only subtracted, so it may be a ban or access. "+
 		"If it is access, delete by name the relationship that `pemba check --explain` shows", held)
 	if inStore { // a stored model has no comments
 		return text + " with --store"

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	fga "github.com/openfga/api/proto/openfga/v1"
 
 	"github.com/pemba-authz/pemba/internal/change/gain"
@@ -67,6 +68,21 @@ func TestSubtractedPermissionMayBeAccess(t *testing.T) {
 	s.Write("org:acme#member@user:ana", "document:plan#org@org:acme")
 	fails(t, s.remove(t.Context(), "user:ana", s.cascade("org:acme", "document#org")), "INCOMPLETE", "view on document:plan", "// pemba:ban")
 	s.expect(append(stays, "document:plan#org@org:acme")...)
+}
+
+// The advice must not be the flag that lifts the ban.
+func TestTransactionNamesAnUndeclaredBan(t *testing.T) {
+	stays := []string{"document:plan#listed@user:*", "document:plan#viewer@user:eve"}
+	s := startWith(t, requestSchema, append(stays, "org:acme#member@user:eve")...)
+	request := &pembav1.WriteTransactionRequest{Deletes: []*v1.RelationshipFilter{ofEve()}}
+	_, err := s.client.WriteTransaction(t.Context(), request)
+	fails(t, err, "WOULD_GRANT", "nothing was written", "// pemba:ban", "--allow-remaining", "cause=undeclared_ban")
+	if strings.Contains(err.Error(), "--allow-gain") {
+		t.Errorf("the error is %v", err)
+	}
+	_, err = s.client.WriteTransaction(with(t, headers.AllowRemaining), request)
+	must(t, err)
+	s.expect(stays...)
 }
 
 func TestGainOfASubtractedPermissionCounts(t *testing.T) {

@@ -274,6 +274,57 @@ func TestRetryAfterAKeptBan(t *testing.T) {
 	}
 }
 
+// A caller that was told of a refusal relies on it: no late copy of the call may delete.
+func TestRefusalIsFinalUnderItsKey(t *testing.T) {
+	const member = "org:acme#member@user:ana"
+	grants := []string{"folder:a#viewer@user:eve", "folder:b#viewer@user:eve"}
+	ofOrg := &v1.RelationshipFilter{ResourceType: "org"}
+	guard := &pembav1.PermissionGuard{
+		Requirement: pembav1.PermissionGuard_REQUIREMENT_MUST_HOLD, Permission: "access",
+		Resource: servertest.Object(t, "org:acme"), Subject: &v1.SubjectReference{Object: servertest.Object(t, "user:ana")},
+	}
+	transact := func(request *pembav1.WriteTransactionRequest) func(*mainSchema, string) error {
+		return func(s *mainSchema, key string) error {
+			request.Deletes = []*v1.RelationshipFilter{ofEve()}
+			request.IdempotencyKey = key
+			_, err := s.client.WriteTransaction(s.Context(), request)
+			return err
+		}
+	}
+	for name, call := range map[string]func(s *mainSchema, key string) error{
+		"precondition": transact(&pembav1.WriteTransactionRequest{Preconditions: []*v1.Precondition{{Operation: v1.Precondition_OPERATION_MUST_MATCH, Filter: ofOrg}}}),
+		"guard":        transact(&pembav1.WriteTransactionRequest{Guards: []*pembav1.PermissionGuard{guard}}),
+		"limit": func(s *mainSchema, key string) error {
+			_, err := s.client.DeleteObject(s.Context(), &pembav1.DeleteObjectRequest{Object: servertest.Object(s, "user:eve"), IdempotencyKey: key})
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := startMain(t, func(c *server.Config) { c.Limits.Delete = 1 }, grants...)
+			refusal := call(s, "first")
+			s.Write(member)
+			s.drop(grants[1:])
+			if err := call(s, "first"); refusal == nil || err == nil || err.Error() != refusal.Error() {
+				t.Errorf("the call returns %v, and its copy %v", refusal, err)
+			}
+			s.expect(grants[0], member)
+			must(t, call(s, "second"))
+			s.expect(member)
+		})
+	}
+}
+
+func TestRetriedReplacementReportsItsGain(t *testing.T) {
+	s := newStore(t, servertest.Start(t, nil))
+	s.add([]string{"folder:public#viewer@user:*", "folder:public#banned@team:temps#member", "folder:rota#viewer@team:temps#member", "team:temps#member@user:eve"})
+	ctx := metadata.AppendToOutgoingContext(t.Context(), headers.IdempotencyKey, "first")
+	request := &pembav1.ReplaceTuplesRequest{StoreId: s.id, Filters: []*pembav1.TupleFilter{{User: new("user:eve")}}, AllowEmpty: true}
+	for range 2 {
+		_, err := s.client.ReplaceTuples(ctx, request)
+		fails(t, err, "INCOMPLETE", "view on folder:public")
+	}
+}
+
 func TestExportFailsForAForgottenRelation(t *testing.T) {
 	s := startMain(t, nil, "folder:top#org@org:acme", "folder:sub#parent@folder:top", "folder:sub#viewer@team:readers#member", "team:readers#member@user:eve")
 	export := func(ctx context.Context, c *pembav1.Cascade) (relationships int, _ error) {

@@ -113,11 +113,26 @@ func (v *Verdict) Incomplete(names Names) error {
 			"Ban the subject directly and repeat the delete, or lift the ban with %s", v.retained.describe(names), optOut)
 		return v.retained.asError(reason.Incomplete, "kept_grant", message, names)
 	case v != nil && v.undeclared != nil:
-		message := fmt.Sprintf("%s; if it is meant to stay, pass %s",
-			DescribeUndeclared(v.undeclared.describe(names), v.undeclared.model != ""), AllowRemaining)
-		return v.undeclared.asError(reason.Incomplete, "undeclared_ban", message, names)
+		return v.undeclared.asError(reason.Incomplete, "undeclared_ban", v.describeUndeclared(names), names)
 	}
 	return nil
+}
+
+// Indivisible is Incomplete for a transaction, which has no effect if it fails.
+func (v *Verdict) Indivisible(names Names) error {
+	switch {
+	case v.Incomplete(names) == nil:
+		return nil
+	case v.undeclared != nil && v.lifted == nil && v.retained == nil: // optOut would lift that ban
+		return v.undeclared.asError(reason.WouldGrant, "undeclared_ban", "nothing was written, because "+v.describeUndeclared(names), names)
+	}
+	return reason.WouldGrant.Errorf(codes.FailedPrecondition, "nothing was written, because the deletes of the transaction may lift a ban: "+
+		"call DeleteObject or DeleteMatching, which delete what they safely can, or pass %s", optOut)
+}
+
+func (v *Verdict) describeUndeclared(names Names) string {
+	advice := DescribeUndeclared(v.undeclared.describe(names), v.undeclared.model != "")
+	return fmt.Sprintf("%s; if it is meant to stay, pass %s", advice, AllowRemaining)
 }
 
 // named returns the objects as the caller knows them, and reports whether it may read both.
@@ -190,7 +205,3 @@ func KeptBans(kept []engine.Relationship, plain func(engine.Relationship) engine
 	}
 	return bans
 }
-
-// ErrIndivisible refuses a transaction whose verdict is Incomplete, because a transaction that fails has no effect.
-var ErrIndivisible = reason.WouldGrant.Errorf(codes.FailedPrecondition, "nothing was written, because the deletes of the transaction may lift a ban: "+
-	"call DeleteObject or DeleteMatching, which delete what they safely can, or pass %s", optOut)

@@ -28,7 +28,8 @@ const (
 
 	BreaksAssertions Reason = "BREAKS_ASSERTIONS"
 
-	// WouldGrant refuses a delete before it writes. The other two fail one after it has deleted what it could.
+	// WouldGrant refuses a delete before it writes. The other two fail one after it has deleted what it
+	// could, which is nothing if Incomplete refuses the flags of a tenant.
 	WouldGrant  Reason = "WOULD_GRANT"
 	Incomplete  Reason = "INCOMPLETE"
 	NotCompared Reason = "NOT_COMPARED"

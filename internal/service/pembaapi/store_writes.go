@@ -233,6 +233,9 @@ func (s StoreWrites) replacedBefore(ctx context.Context, t *largechange.StoreTar
 		if err != nil {
 			return nil, err
 		}
+		if err := verdict.Incomplete(t.State.PlainType); err != nil && verdict.IsPersonal() {
+			return nil, err
+		}
 		resp.KeptBans = gain.KeptBans(verdict.Bans(), t.State.Plain)
 	}
 	// A key can outlast the retention of its revision. The present usersets are then the best answer.
