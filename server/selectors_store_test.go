@@ -141,6 +141,18 @@ func TestStoreHeader(t *testing.T) {
 	}
 }
 
+func TestStoreHeaderRefusesAMisspelledFilter(t *testing.T) {
+	s := startTwins(t)
+	ctx := metadata.AppendToOutgoingContext(servertest.As(s.Ctx, "root"), "pemba-store", s.own)
+	m := s.Method("/DeleteMatching")
+	for _, filter := range []string{"resource_type: 'dco'", "resource_type: 'doc' optional_relation: 'veiwer'", "optional_subject_filter { subject_type: 'usr' }"} {
+		_, _, err := s.Invoke(ctx, m, servertest.ParseRequest(s, m.Input(), "delete { relationship_filter { "+filter+" } }"))
+		if err == nil || !strings.Contains(err.Error(), "in any model of the store") {
+			t.Errorf("%s: %v", filter, err)
+		}
+	}
+}
+
 func TestStoreHeaderOverHTTP(t *testing.T) {
 	s := startTwins(t)
 	const body = `{"delete":{"relationshipFilter":{"resourceType":"doc","optionalResourceId":"a"}}}`

@@ -142,6 +142,14 @@ func (w *Writer) CheckNamedDeletes(ctx context.Context, snap *replica.Snapshot, 
 	return nil
 }
 
+// CheckDefined refuses a filter with a name that no model of the store has.
+func (w *Writer) CheckDefined(ctx context.Context, snap *replica.Snapshot, f store.Filter) error {
+	if w.modelErr != nil {
+		return nil
+	}
+	return w.at(snap).checkDefined(ctx, f)
+}
+
 // CheckFilter refuses a filter for team:hr that matches nothing, and would leave team:hr#member.
 func (w *Writer) CheckFilter(ctx context.Context, snap *replica.Snapshot, f store.Filter) error {
 	return w.at(snap).checkForgottenRelation(ctx, f)

@@ -44,6 +44,14 @@ func (t *StoreTarget) ToFilters(ctx context.Context, m *v1.RelationshipFilter) (
 	if err != nil {
 		return nil, err
 	}
+	snap, err := t.runner.localSnapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	if err := t.CheckDefined(ctx, snap, f); err != nil {
+		return nil, err
+	}
 	return apiconv.Spellings(ctx, f)
 }
 
