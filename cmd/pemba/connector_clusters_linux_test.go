@@ -189,6 +189,9 @@ func (w *appWorld) limits() {
 	w.prints("allow", checkFirstShare...)
 
 	w.outdate()
+	w.refused("this database has no source", "source", "follow", "app", "--url", w.url+" dbname=template1", "--max-staleness", "0")
+	w.refused("is stale", checkFirstShare...)
+
 	down := w.url + " host=" + w.TempDir()
 	b := w.start("source", "follow", "app", "--url", down, "--max-staleness", "3h")
 	w.logs(b, "connecting to the primary database")

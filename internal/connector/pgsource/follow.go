@@ -1,6 +1,7 @@
 package pgsource
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,9 +85,9 @@ func (f *Follower) Run(ctx context.Context) error {
 		f.accepted = false
 		f.wasted = 0
 		f.swept = sourcestate.Snapshot{}
-		last = f.presetLimit(ctx)
-		if last == nil {
-			last = f.connected(ctx, func() error { return f.session(ctx) })
+		last = f.connected(ctx, func() error { return f.session(ctx) })
+		if !f.started && pgwriter.Transient(last) {
+			last = cmp.Or(f.presetLimit(ctx), last)
 		}
 		if last != nil && ctx.Err() == nil {
 			f.Metrics.failures.Inc()

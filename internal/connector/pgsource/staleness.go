@@ -34,8 +34,9 @@ func (s *Source) ChooseLimit(ctx context.Context, limit time.Duration) error {
 	})
 }
 
-// presetLimit stores a chosen limit before the first connection, because an operator needs to
-// change it most while the database is down. It does so once, so that standbys do not compete.
+// presetLimit stores a chosen limit although the database is down, because an operator needs to
+// change it most then. It does so once, so that standbys do not compete. A connector that the
+// database refuses must not call it.
 func (f *Follower) presetLimit(ctx context.Context) error {
 	if f.MaxStaleness == nil || f.preset {
 		return nil
