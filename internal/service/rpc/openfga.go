@@ -26,10 +26,23 @@ import (
 )
 
 func (s *Server) registerOpenFGA(r grpc.ServiceRegistrar) {
-	if s.openFGA != nil {
-		fga.RegisterOpenFGAServiceServer(r, s.openFGA)
-		pembav1.RegisterStoreServiceServer(r, storeService{StoreTools: openfgaapi.NewStoreTools(s.backend), StoreWrites: pembaapi.NewStoreWrites(s.runner), server: s})
+	if s.openFGA == nil {
+		pembav1.RegisterStoreServiceServer(r, withoutStores{server: s})
+		return
 	}
+	fga.RegisterOpenFGAServiceServer(r, s.openFGA)
+	pembav1.RegisterStoreServiceServer(r, storeService{StoreTools: openfgaapi.NewStoreTools(s.backend), StoreWrites: pembaapi.NewStoreWrites(s.runner), server: s})
+}
+
+// withoutStores is pemba.v1.StoreService while OpenFGA's API is off.
+type withoutStores struct {
+	pembav1.UnimplementedStoreServiceServer
+	server *Server
+}
+
+// WatchAll remains, because it also has the changes of the main schema.
+func (s withoutStores) WatchAll(r *pembav1.WatchAllRequest, stream grpc.ServerStreamingServer[pembav1.WatchAllResponse]) error {
+	return s.server.spiceDB.WatchAll(r, stream)
 }
 
 // openFGAHost implements openfga.Host.

@@ -28,6 +28,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/testenv/clienttest"
 	"github.com/pemba-authz/pemba/internal/testenv/clitest"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
+	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -39,7 +40,11 @@ type recorded struct {
 }
 
 func startRecorded(t *testing.T) *recorded {
-	r := &recorded{Harness: servertest.Start(t, nil), file: filepath.Join(t.TempDir(), "changes.jsonl"), want: []string{"schema"}}
+	return record(t, servertest.Start(t, nil))
+}
+
+func record(t *testing.T, h *servertest.Harness) *recorded {
+	r := &recorded{Harness: h, file: filepath.Join(t.TempDir(), "changes.jsonl"), want: []string{"schema"}}
 	r.endpoint, _ = clitest.ListenAt(t, "127.0.0.1:0", r.Server.Register, r.Server.Options()...)
 	r.WriteSchema(clitest.SmallSchema)
 	return r
@@ -187,6 +192,13 @@ func TestAppendReconnectsWithinRevision(t *testing.T) {
 	r.endpoint = clienttest.NewProxy(t, dial, "/WatchAll", clienttest.StreamFault{Messages: 1, Reset: true}, clienttest.StreamFault{Messages: 1, Reset: true})
 	r.must(r.catchUp())
 	r.wantComplete("two resets")
+}
+
+func TestAppendWithoutOpenFGA(t *testing.T) {
+	r := record(t, servertest.Start(t, func(c *server.Config) { c.OpenFGA.Off = true }))
+	r.grant("a", 3)
+	r.must(r.catchUp())
+	r.wantComplete("a run")
 }
 
 // The service of the manual.
