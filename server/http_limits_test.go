@@ -105,7 +105,7 @@ func TestOrigins(t *testing.T) {
 		resp, _ := w.Do(t, method, path, "{}", h)
 		return resp
 	}
-	preflight := http.Header{"Access-Control-Request-Method": {"POST"}, "Access-Control-Request-Headers": {"authorization,baggage,content-type,pemba-on-behalf-of,pemba-reason,traceparent"}}
+	preflight := http.Header{"Access-Control-Request-Method": {"POST"}, "Access-Control-Request-Headers": {"authorization,baggage,content-type,pemba-on-behalf-of,pemba-reason,pemba-store,traceparent"}}
 	one := servertest.StartHTTP(t, server.HTTPConfig{Origins: []string{app}}, nil)
 	for _, path := range []string{"/v1/schema/read", "/access/v1/evaluation", "/portal/v1/me"} {
 		resp := ask(one, http.MethodOptions, path, app, preflight)
