@@ -67,7 +67,7 @@ func (m *Model) join(faults []*fault) *fault {
 		if len(lacking[list]) > 1 {
 			verb = "have"
 		}
-		clauses = append(clauses, fmt.Sprintf("%s %s no relation or permission %s", strings.Join(lacking[list], ", "), verb, list))
+		clauses = append(clauses, fmt.Sprintf("%s %s no relation or permission %s", firstOf(lacking[list]), verb, list))
 	}
 	return &fault{offset: faults[0].offset, message: strings.Join(clauses, "; ")}
 }

@@ -46,6 +46,10 @@ func outside(statement string) string { return fmt.Sprintf(tenants, "// "+statem
 
 func TestVerdicts(t *testing.T) {
 	const oneFolder = "assume one_folder = at_most_one(folder)"
+	var typesWithoutActive string
+	for i := range 7 {
+		typesWithoutActive += fmt.Sprintf("\ndefinition type%d {\nrelation owner: user\npermission view = owner\n}", i+1)
+	}
 	for _, c := range []struct {
 		schema string
 		want   string // in the message of the last statement
@@ -64,6 +68,7 @@ func TestVerdicts(t *testing.T) {
 		{fmt.Sprintf(tenants, "// property a = private(*)", "", ""), "refuted for document#preview"},
 		{outside("property a = implies(active, org->member) except document, org"), "is proved"},
 		{outside("property a = implies(active, org->member)"), `document has no relation or permission "active", "org"; org has no relation or permission "org". Use the same names everywhere, or end it with: except document, org`},
+		{outside("property a = private(active) except document") + typesWithoutActive, `type1, type2, type3, type4, type5 and 2 more have no relation or permission "active". Use the same names everywhere, or add to its exceptions: type1, type2, type3, type4, type5, type6, type7`},
 		{outside("property a = implies(*, org->member) except org"), "add to its exceptions: document"},
 		{outside("property a = implies(folder->*, *) except org, folder"), "no type has all names"},
 		{outside("property a = private(*) except document#preview # a remark"), "is proved"},
