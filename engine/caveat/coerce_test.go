@@ -268,9 +268,11 @@ func TestRounded(t *testing.T) {
 		}
 	}
 	for _, typ := range []string{"int", "uint"} {
-		err := compile(t, "c(p "+typ+")", "p == p").CheckContext(map[string]any{"p": n}, true)
-		if err == nil || !strings.Contains(err.Error(), "as text") {
-			t.Errorf("%s: %v", typ, err)
+		for _, v := range []any{n, float64(math.MaxInt64)} {
+			err := compile(t, "c(p "+typ+")", "p == p").CheckContext(map[string]any{"p": v}, true)
+			if err == nil || !strings.Contains(err.Error(), "as text") {
+				t.Errorf("%s of %v: %v", typ, v, err)
+			}
 		}
 	}
 }
