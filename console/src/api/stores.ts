@@ -176,7 +176,7 @@ export const useDeleteStore = (id: string) => useChange<void, Response>(() => se
 export const addTuple = ({ storeId, modelId }: Scope, tuple: Tuple, o: Options) =>
   post(path(storeId, 'write'), { writes: { tuple_keys: [tuple] }, authorization_model_id: modelId }, o)
 
-/** checkNewest stands in for the conditional write that OpenFGA's API lacks. */
+/** checkNewest stops a save if somebody has written a model since the editor read one. */
 async function checkNewest(storeId: string, seen: string) {
   if (((await describe(storeId, '')).modelId ?? '') !== seen) throw new Error(texts.stores.editor.conflict)
 }

@@ -98,6 +98,9 @@ them from stdin (one per line, in either form or as JSON). They are applied in o
 		c.MarkFlagsMutuallyExclusive("expires-at", "expiration-time")
 	}
 	c.Long += "\n\nWith --store, ids follow OpenFGA's rules."
+	if op != v1.RelationshipUpdate_OPERATION_DELETE {
+		c.Long += " For more than 1,000 tuples, use import."
+	}
 	c.Flags().BoolVar(&flags.yes, "yes", false, "has no effect, because this command never asks; for scripts that pass it to every change")
 	preconditionFlags(c, &f.mustMatch, &f.mustNotMatch)
 	flags.declare(c)
