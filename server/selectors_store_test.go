@@ -141,13 +141,19 @@ func TestStoreHeader(t *testing.T) {
 	}
 }
 
-func TestStoreHeaderRefusesAMisspelledFilter(t *testing.T) {
+func TestStoreHeaderRefusesAFilterThatCannotMatch(t *testing.T) {
 	s := startTwins(t)
 	ctx := metadata.AppendToOutgoingContext(servertest.As(s.Ctx, "root"), "pemba-store", s.own)
 	m := s.Method("/DeleteMatching")
-	for _, filter := range []string{"resource_type: 'dco'", "resource_type: 'doc' optional_relation: 'veiwer'", "optional_subject_filter { subject_type: 'usr' }"} {
+	for _, filter := range []string{
+		"resource_type: 'dco'",
+		"resource_type: 'doc' optional_relation: 'veiwer'",
+		"resource_type: 'doc' optional_resource_id: '*'",
+		"optional_subject_filter { subject_type: 'usr' }",
+		"optional_subject_filter { subject_type: 'doc' optional_subject_id: '*' optional_relation { relation: 'viewer' } }",
+	} {
 		_, _, err := s.Invoke(ctx, m, servertest.ParseRequest(s, m.Input(), "delete { relationship_filter { "+filter+" } }"))
-		if err == nil || !strings.Contains(err.Error(), "in any model of the store") {
+		if err == nil || !strings.Contains(err.Error(), "no tuple") {
 			t.Errorf("%s: %v", filter, err)
 		}
 	}

@@ -142,9 +142,15 @@ func (w *Writer) CheckNamedDeletes(ctx context.Context, snap *replica.Snapshot, 
 	return nil
 }
 
-// CheckDefined refuses a filter with a name that no model of the store has.
-func (w *Writer) CheckDefined(ctx context.Context, snap *replica.Snapshot, f store.Filter) error {
-	if w.modelErr != nil {
+// CheckCanMatch refuses a filter that would look like a revocation, although no tuple can match it.
+func (w *Writer) CheckCanMatch(ctx context.Context, snap *replica.Snapshot, f store.Filter) error {
+	user := f.Subject
+	switch {
+	case f.ResourceID == engine.Wildcard:
+		return Invalid("no tuple has an object with the id '*': to select all objects of a type, omit the id")
+	case user != nil && user.ID == engine.Wildcard && user.Relation != nil && *user.Relation != "":
+		return Invalid("no tuple has a userset with the id '*': to select all usersets of a type, omit the id")
+	case w.modelErr != nil:
 		return nil
 	}
 	return w.at(snap).checkDefined(ctx, f)

@@ -49,7 +49,7 @@ func (t *StoreTarget) ToFilters(ctx context.Context, m *v1.RelationshipFilter) (
 		return nil, err
 	}
 	defer snap.Close()
-	if err := t.CheckDefined(ctx, snap, f); err != nil {
+	if err := t.CheckCanMatch(ctx, snap, f); err != nil {
 		return nil, err
 	}
 	return apiconv.Spellings(ctx, f)
