@@ -31,6 +31,7 @@ export const withAKey = () => scenario(['--grpc-preshared-key', 'a-key-of-an-adm
   await page.getByRole('dialog', { name: 'Your session has ended' }).getByLabel('API key').first().fill('a-key-of-an-administrator')
   if (await page.getByText('Access denied').isVisible()) throw new Error('the page shows after its session')
   await Promise.all([page.waitForEvent('load'), page.keyboard.press('Enter')])
+  await page.getByText('No schema yet').waitFor() // its page takes the focus, which would close the menu
 
   await page.getByRole('button', { name: 'Account' }).click()
   await audit(page, 'account')
