@@ -32,6 +32,10 @@ const (
 	raceAtOnce  = "atexit_sleep_ms=0 halt_on_error=1" // a killed server would not report a race by its exit code
 )
 
+// scriptGOGC puts the first collection at 24 MB. The packages allocate 15 MB as they are
+// initialized, so a short command then ends without one.
+const scriptGOGC = "600"
+
 // TestScript runs the binary end to end: every verb, right and wrong. With
 // UPDATE_SCRIPTS=1 what the binary prints replaces what the scripts compare
 // with cmp; read the difference as if a stranger had sent it.
@@ -49,7 +53,7 @@ func TestScript(t *testing.T) {
 			e.Setenv("PORTAL", portal)
 			e.Setenv("PEMBA_DATA_DIR", filepath.Join(e.WorkDir, "data"))
 			e.Setenv("PEMBA_CACHE_SIZE", "16MiB")
-			e.Setenv("GOGC", "400") // a short command then ends before its first collection
+			e.Setenv("GOGC", scriptGOGC)
 			e.Setenv(raceOptions, raceAtOnce)
 			e.Setenv("XDG_CONFIG_HOME", filepath.Join(e.WorkDir, "config"))
 			e.Values[runningServer{}] = new(func())

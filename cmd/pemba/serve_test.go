@@ -50,7 +50,7 @@ func serveParams(t *testing.T, dir string) testscript.Params {
 		Setup: func(e *testscript.Env) error {
 			e.Setenv("PORTAL", portal)
 			e.Setenv("PEMBA_CACHE_SIZE", "16MiB")
-			e.Setenv("GOGC", "400") // as in TestScript
+			e.Setenv("GOGC", scriptGOGC)
 			e.Setenv(raceOptions, raceAtOnce)
 			e.Setenv("PEMBA_INSECURE", "true")
 			e.Setenv("XDG_CONFIG_HOME", filepath.Join(e.WorkDir, "config"))
