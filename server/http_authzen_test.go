@@ -1,4 +1,4 @@
-package authzen_test
+package server_test
 
 import (
 	"encoding/json"
