@@ -95,8 +95,8 @@ func (test *ruleTest) run(t *testing.T, file ruleTests) {
 	}()
 	samples.SubqueryInterval = time.Duration(file.Every)
 	options := &rules.ManagerOptions{
-		QueryFunc:  rules.EngineQueryFunc(samples.QueryEngine(), samples.Storage()),
-		Appendable: samples.Storage(), Context: t.Context(), Logger: promslog.NewNopLogger(),
+		QueryFunc:    rules.EngineQueryFunc(samples.QueryEngine(), samples.Storage()),
+		AppendableV2: samples.Storage(), Context: t.Context(), Logger: promslog.NewNopLogger(),
 		NotifyFunc: func(context.Context, string, ...*rules.Alert) {}, Parser: parser.NewParser(parser.Options{}),
 	}
 	manager := rules.NewManager(options)
